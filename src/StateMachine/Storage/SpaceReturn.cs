@@ -49,7 +49,7 @@ internal static class SpaceReturn
                 return false;
             }
 
-            // Looked at again: the one before may have taken a while. What a reader's view still shows stays in the result.
+            // Looked at again: the one before may have taken a while. The result keeps rows that a reader's view still shows.
             if (free() < need + Margin || database.HasPictureBefore(removed))
             {
                 isWhole = false;

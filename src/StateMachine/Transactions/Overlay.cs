@@ -103,7 +103,7 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
 
     public bool Delete(string table, ReadOnlySpan<byte> key)
     {
-        // Looked up once: the end of a lease removes many. What is not there is not touched, for the order of the others is in the state hash.
+        // Looked up once: the end of a lease removes many. Rows that are gone are not touched, because the order of the others is in the state hash.
         var own = TableOf(table);
         var row = own.Find(key);
         if (row is null && rows.Find(own.Name, key) is { Exists: true } held)

@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Etcd.Snapshots;
 internal sealed class NoRoomException() : Exception("the disk has no room for the rows while they are sorted");
 
 /// <summary>
-/// Brings records into the order of their numbers. What does not fit into memory waits in a file, in parts that are sorted already. The file
+/// Brings records into the order of their numbers. Records that do not fit into memory wait in a file, in parts that are sorted already. The file
 /// has no name once it is open, so nothing of it is left when the process ends, whatever ends it.
 /// </summary>
 /// <param name="folder">Where the file is made when one is needed.</param>

@@ -34,7 +34,7 @@ internal sealed class GrpcStream(HttpContext http, MessageRoom room) : IEtcdStre
     public static bool Is(HttpRequest request) =>
         request.ContentType is { } type
         && type.StartsWith(ContentType, StringComparison.OrdinalIgnoreCase)
-        // Behind it may be how messages are written. What goes on otherwise, as that of browsers, is another protocol.
+        // The type may end with the messages' encoding. Any other ending is another protocol, as that of browsers.
         && (type.Length == ContentType.Length || type[ContentType.Length] is '+' or ';')
         && HttpMethods.IsPost(request.Method);
 

@@ -7,7 +7,7 @@ using Microsoft.AspNetCore.Connections;
 namespace RaftCluster.Node.Http.Listening;
 
 /// <summary>
-/// What an HTTP/2 client sends, with <c>:authority</c> as a name. Clients of etcd 3.4 write an address there, with <c>http://</c>, when
+/// Passes on an HTTP/2 client's bytes, with <c>:authority</c> as a name. Clients of etcd 3.4 write an address there, with <c>http://</c>, when
 /// they ask one server for its status. etcd takes that, and Kestrel would end the stream.
 /// </summary>
 /// <param name="input">What the client sends.</param>

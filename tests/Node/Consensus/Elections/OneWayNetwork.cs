@@ -20,9 +20,16 @@ internal sealed class OneWayNetwork : IAsyncDisposable
     private readonly List<Task> _accepting = [];
 
     /// <summary>Starts every node of a cluster, all of which reach each other by a new network.</summary>
-    public static async Task<OneWayNetwork> StartAsync(TestCluster cluster)
+    /// <param name="cluster">The cluster.</param>
+    /// <param name="cut">A node that the others never hear of; null for none. Once all are there, they may have a leader at any moment.</param>
+    public static async Task<OneWayNetwork> StartAsync(TestCluster cluster, string? cut = null)
     {
         var network = new OneWayNetwork();
+        if (cut is not null)
+        {
+            network.Cut(cut);
+        }
+
         foreach (var member in cluster.Members)
         {
             await cluster.StartAsync(member.Id, with: network.Route(member.Id));

@@ -5,7 +5,7 @@ using RaftCluster.Node.Etcd.Messages;
 namespace RaftCluster.Tests.Node.Etcd.Reference;
 
 /// <summary>
-/// What one server calls the revisions and leases of a run. This is the one place for what may differ between two servers: ids of clusters,
+/// Names the revisions and leases of a run as one server does. This is the one place for what may differ between two servers: ids of clusters,
 /// members and leases, terms, where revisions begin, and that a lease takes a revision here.
 /// </summary>
 internal sealed class Numbers
