@@ -5,6 +5,7 @@ using RaftCluster.Bench.Feeds;
 using RaftCluster.Bench.Load;
 using RaftCluster.Bench.Recovery;
 using RaftCluster.Bench.Servers;
+using RaftCluster.Bench.Wire;
 
 namespace RaftCluster.Bench;
 
@@ -18,12 +19,14 @@ internal static partial class BenchCommand
     {
         var against = new Option<string>("--against") { Description = "The products.", DefaultValueFactory = _ => "both" };
         against.AcceptOnlyFromAmong("raft", "etcd", "both");
+        var api = new Option<string>("--api") { Description = "The protocol for this product.", DefaultValueFactory = _ => "http1" };
+        api.AcceptOnlyFromAmong("http1", "http2", "grpc", "json");
         var etcdApi = new Option<string>("--etcd-api") { Description = "What is spoken with etcd.", DefaultValueFactory = _ => "grpc" };
         etcdApi.AcceptOnlyFromAmong("grpc", "json");
         var duration = Span("--duration", "How long a round lasts.", "10s");
         var warmUp = Span("--warmup", "How long each product is warmed up with each work.", "3s");
         var clients = List("--clients", "How many requests are under way.", "1,16,64", name => Number(name, 1, 4_096));
-        var connections = Number("--conns", "The most gRPC connections; more clients share them.", 8, 1, 4_096);
+        var connections = Number("--conns", "The most gRPC or HTTP/2 connections; more clients share them.", 8, 1, 4_096);
         var works = List("--work", WorkNames.All + ".", "put,get-linearizable,get-local", WorkNames.Parse);
         var vias = List("--via", "The node that is asked: leader, follower.", "leader", name => name switch
         {
@@ -33,7 +36,7 @@ internal static partial class BenchCommand
         });
         var keySize = Number("--key-size", "Bytes in a key.", 32, 12, 120);
         var valueSize = Number("--value-size", "Bytes in a value.", 256, 1, 16_000);
-        var keys = Number("--keys", "How many rows.", 10_000, WorkNames.TransactionKeys, 10_000_000);
+        var keys = Number("--keys", "How many rows.", 1_000_000, WorkNames.TransactionKeys, 10_000_000);
         var repeat = Number("--repeat", "How often everything is measured.", 3, 1, 100);
         var noCeiling = new Option<bool>("--no-ceiling") { Description = "Don't measure the load generator itself." };
         var folder = new Option<string>("--folder")
@@ -47,7 +50,7 @@ internal static partial class BenchCommand
 
         var command = new Command("run", "Measures.")
         {
-            against, etcdApi, duration, warmUp, clients, connections, works, vias, keySize, valueSize, keys, repeat,
+            against, api, etcdApi, duration, warmUp, clients, connections, works, vias, keySize, valueSize, keys, repeat,
             noCeiling, folder, output, program, etcd,
         };
         command.Validators.Add(parsed =>
@@ -63,6 +66,13 @@ internal static partial class BenchCommand
         command.SetAction((parsed, stop) => OrOneLineAsync(new Run(new BenchOptions
         {
             Against = parsed.GetRequiredValue(against),
+            Api = parsed.GetValue(api) switch
+            {
+                "http2" => Dialects.RaftHttp2,
+                "grpc" => Dialects.EtcdGrpc,
+                "json" => Dialects.EtcdJson,
+                _ => Dialects.Raft,
+            },
             EtcdApi = parsed.GetRequiredValue(etcdApi),
             Duration = parsed.GetValue(duration),
             WarmUp = parsed.GetValue(warmUp),

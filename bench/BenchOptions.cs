@@ -8,6 +8,9 @@ internal sealed record BenchOptions
     /// <summary>This product: <c>raft</c>; the other one: <c>etcd</c>; or <c>both</c>.</summary>
     public required string Against { get; init; }
 
+    /// <summary>The protocol for this product.</summary>
+    public required Wire.IDialect Api { get; init; }
+
     /// <summary>What is spoken with etcd: <c>grpc</c> or <c>json</c>.</summary>
     public required string EtcdApi { get; init; }
 

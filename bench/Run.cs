@@ -87,11 +87,12 @@ internal sealed class Run(BenchOptions options)
         {
             if (options.Against is "raft" or "both")
             {
-                products.Add(new RaftServers(options.Program ?? Repository.Node(), Path.Combine(options.Folder, "raft")));
+                products.Add(new RaftServers(options.Program ?? Repository.Node(), Path.Combine(options.Folder, "raft")) { Dialect = options.Api });
             }
 
             if (options.Against is "etcd" or "both")
             {
+                Console.WriteLine($"etcd is version {EtcdServers.VersionOf(options.EtcdProgram)}.");
                 products.Add(new EtcdServers(options.EtcdProgram, Path.Combine(options.Folder, "etcd"), _etcd));
             }
 
@@ -99,7 +100,7 @@ internal sealed class Run(BenchOptions options)
             {
                 await product.StartAsync(stop);
                 var node = await product.NodeAsync(Via.Leader, stop);
-                Round.Sweep(16, _ => product.Dialect.Open(node, Work.Put, _rows, 1), options.Keys);
+                new ClientLoad(product.Dialect, _rows).Fill(node);
                 foreach (var work in options.Works)
                 {
                     await WarmAsync(product, work, stop);
@@ -146,6 +147,7 @@ internal sealed class Run(BenchOptions options)
     {
         var node = await servers.NodeAsync(Via.Leader, stop);
         Load(servers, node, work, options.Clients.Max(), options.WarmUp, stop);
+        await servers.SettleAsync(stop);
     }
 
     private async Task<Measurement> RoundAsync(
@@ -153,8 +155,10 @@ internal sealed class Run(BenchOptions options)
     {
         stop.ThrowIfCancellationRequested();
         var node = await servers.NodeAsync(via, stop);
+        await servers.FlushAsync(stop);
         var before = Processor.Read(servers.ProcessIds, idle);
         var round = Load(servers, node, work, clients, options.Duration, stop);
+        await servers.SettleAsync(stop);
         var used = Processor.Read(servers.ProcessIds, idle).Since(before);
         return Measurement.Of(servers, work, via, clients, repeat, round, used);
     }

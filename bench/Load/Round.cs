@@ -16,6 +16,9 @@ internal static class Round
     /// <summary>Enough for a loop that keeps all it has in arrays.</summary>
     private const int StackSize = 256 * 1024;
 
+    /// <summary>No two rounds pick the same rows: the second one would find them in the server's caches.</summary>
+    private static ulong _seed;
+
     /// <summary>Puts a load on a server for a while.</summary>
     /// <param name="connections">How many connections.</param>
     /// <param name="connect">Opens the connection of a number from 0.</param>
@@ -29,7 +32,7 @@ internal static class Round
         for (var i = 0; i < connections; i++)
         {
             var number = i;
-            drivers[i] = new Driver(() => connect(number), rows, (ulong)i + 1);
+            drivers[i] = new Driver(() => connect(number), rows, Interlocked.Increment(ref _seed));
         }
 
         var begun = Stopwatch.GetTimestamp();

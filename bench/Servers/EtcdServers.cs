@@ -35,6 +35,21 @@ internal sealed class EtcdServers(string program, string folder, IDialect dialec
         await NodeAsync(Via.Leader, stop);
     }
 
+    /// <summary>The version of an etcd program, as <c>3.5.16</c>.</summary>
+    public static string VersionOf(string program)
+    {
+        using var asked = System.Diagnostics.Process.Start(new System.Diagnostics.ProcessStartInfo(program, "--version") { RedirectStandardOutput = true })!;
+        return asked.StandardOutput.ReadToEnd().Split('\n')[0].Split(' ')[^1].Trim();
+    }
+
+    /// <inheritdoc/>
+    /// <remarks>Reads copy etcd's buffer of written keys, which keeps its size until a commit has no key. A lease makes such a commit within 100 ms.</remarks>
+    public async Task FlushAsync(CancellationToken stop)
+    {
+        using var granted = await PostAsync(await NodeAsync(Via.Leader, stop), "/v3/lease/grant", "{\"TTL\":86400}", stop);
+        await this.SettleAsync(stop);
+    }
+
     /// <inheritdoc/>
     public void Launch()
     {
@@ -191,6 +206,9 @@ internal sealed class EtcdServers(string program, string folder, IDialect dialec
             "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
             "--initial-cluster", members, "--initial-cluster-state", isNew ? "new" : "existing",
             "--logger", "zap", "--log-level", "error",
+
+            // A million rows and their history outgrow the default of 2 GiB.
+            "--quota-backend-bytes", "8589934592",
         ];
     }
 

@@ -19,6 +19,9 @@ internal interface IServers : IAsyncDisposable
     /// <summary>Starts the processes and waits until they serve.</summary>
     Task StartAsync(CancellationToken stop);
 
+    /// <summary>Rids the servers of what earlier writes left, where that would slow the next round.</summary>
+    Task FlushAsync(CancellationToken stop) => Task.CompletedTask;
+
     /// <summary>Finds the node that clients are to speak to, now.</summary>
     Task<IPEndPoint> NodeAsync(Via via, CancellationToken stop);
 }

@@ -20,7 +20,7 @@ internal sealed class RaftServers(string program, string folder, params string[]
     public string Name => "raftcluster";
 
     /// <inheritdoc/>
-    public IDialect Dialect => Dialects.Raft;
+    public IDialect Dialect { get; init; } = Dialects.Raft;
 
     /// <inheritdoc/>
     public IReadOnlyList<int> ProcessIds => [.. _processes.Select(process => process.Id)];

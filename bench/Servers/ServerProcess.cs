@@ -38,6 +38,9 @@ internal sealed partial class ServerProcess : IAsyncDisposable
         {
             StartInfo = new ProcessStartInfo(file, arguments) { RedirectStandardOutput = true, RedirectStandardError = true },
         };
+
+        // A node refuses variables of this form that are not its own.
+        _ = process.StartInfo.Environment.Remove("RAFT_TEST_PORTS");
         void Write(object sender, DataReceivedEventArgs line)
         {
             if (line.Data is not null)

@@ -14,7 +14,7 @@ internal static partial class BenchCommand
         var only = List("--only", "Rows by their names.", string.Join(',', SuiteRow.All.Select(row => row.Name)), SuiteRow.Parse);
         var repeat = Number("--repeat", "How often each row is measured.", 5, 1, 100);
         var gaps = Number("--gaps", "How often each way of losing a leader is tried.", 20, 1, 1_000);
-        var rows = Number("--rows", "Rows of 256 bytes for memory, restart and catch-up.", 1_000_000, 1_000, 10_000_000);
+        var rows = Number("--rows", "Rows of 256 bytes under load, and for memory, restart and catch-up.", 1_000_000, 1_000, 10_000_000);
         var duration = Span("--duration", "How long a round under load lasts.", "5s");
         var quick = new Option<bool>("--quick")
         {
@@ -46,7 +46,7 @@ internal static partial class BenchCommand
                 Gaps = Of(gaps, 3),
                 Stored = Of(rows, QuickStored),
                 Duration = Of(duration, TimeSpan.FromSeconds(1)),
-                WarmUp = TimeSpan.FromSeconds(isQuick ? 1 : 3),
+                WarmUp = TimeSpan.FromSeconds(isQuick || (parsed.GetValue(program) is { } node && !RaftServers.IsAssembly(node)) ? 1 : 3),
                 Settle = TimeSpan.FromSeconds(isQuick ? 1 : 5),
                 Output = parsed.GetValue(output),
                 Against = parsed.GetValue(against),

@@ -100,8 +100,8 @@ internal sealed record Judgement(
         yield return Pairs("median", row.Factor, row.Better == Better.Higher, ours, etcd, sample => sample.Value);
         switch (row)
         {
-            case LoadRow load:
-                if (load.WithMedian)
+            case LoadRow or CostRow:
+                if (row is LoadRow { WithMedian: true })
                 {
                     // Lower, not equal; the histogram tells times apart that differ by a 32nd.
                     yield return Pairs("p50", 1 - (1 / 64d), isLeast: false, ours, etcd, sample => sample.P50!.Value);

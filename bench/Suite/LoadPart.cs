@@ -1,4 +1,5 @@
 using System.Net;
+using RaftCluster.Bench.Feeds;
 using RaftCluster.Bench.Load;
 using RaftCluster.Bench.Report;
 using RaftCluster.Bench.Servers;
@@ -7,15 +8,19 @@ using RaftCluster.Bench.Wire;
 namespace RaftCluster.Bench.Suite;
 
 /// <summary>The rows under load: three nodes of each product up all the time, and the load on one of them after the other.</summary>
-internal sealed class LoadPart(SuiteContext context, IReadOnlyList<LoadRow> wanted)
+internal sealed class LoadPart(SuiteContext context, IReadOnlyList<RoundRow> wanted)
 {
     private const string Part = "load";
-    private readonly Rows _rows = new(10_000, keySize: 32, valueSize: 256);
+    private readonly Rows _rows = new(context.Options.Stored, keySize: 32, valueSize: 256);
 
     /// <summary>Measures.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
-        await CeilingsAsync(stop);
+        if (wanted.Any(row => row is LoadRow))
+        {
+            await CeilingsAsync(stop);
+        }
+
         var products = context.Make(Part);
         try
         {
@@ -23,7 +28,8 @@ internal sealed class LoadPart(SuiteContext context, IReadOnlyList<LoadRow> want
             {
                 await product.StartAsync(stop);
                 await product.ReadyAsync(stop);
-                new ClientLoad(product.Dialect, _rows).Write(await product.NodeAsync(Via.Leader, stop), Work.Put, 16, 0, _rows.Count);
+                new ClientLoad(product.Dialect, _rows).Fill(await product.NodeAsync(Via.Leader, stop));
+                await product.SettleAsync(stop);
             }
 
             foreach (var row in wanted)
@@ -37,12 +43,13 @@ internal sealed class LoadPart(SuiteContext context, IReadOnlyList<LoadRow> want
         }
     }
 
-    private async Task MeasureAsync(LoadRow row, IReadOnlyList<IFailoverServers> products, CancellationToken stop)
+    private async Task MeasureAsync(RoundRow row, IReadOnlyList<IFailoverServers> products, CancellationToken stop)
     {
         foreach (var product in products)
         {
             var node = await product.NodeAsync(row.Via, stop);
-            LoadOf(product, row).Run(node, row.Work, row.Clients, context.Options.WarmUp, stop);
+            Run(product, node, row, context.Options.WarmUp, stop);
+            await product.SettleAsync(stop);
         }
 
         for (var repeat = 1; repeat <= context.Options.Repeats; repeat++)
@@ -52,28 +59,44 @@ internal sealed class LoadPart(SuiteContext context, IReadOnlyList<LoadRow> want
                 stop.ThrowIfCancellationRequested();
                 var node = await product.NodeAsync(row.Via, stop);
                 int[] idle = [.. products.Where(other => other != product).SelectMany(other => other.ProcessIds)];
+                await product.FlushAsync(stop);
                 var before = Processor.Read(product.ProcessIds, idle);
-                var round = LoadOf(product, row).Run(node, row.Work, row.Clients, context.Options.Duration, stop);
+                var round = Run(product, node, row, context.Options.Duration, stop);
+                await product.SettleAsync(stop);
                 var used = Processor.Read(product.ProcessIds, idle).Since(before);
                 context.Add(row, SampleOf(row, product, repeat, round, used), context.Options.Repeats);
             }
         }
     }
 
-    private static Sample SampleOf(LoadRow row, IFailoverServers product, int repeat, RoundResult round, Processor used) => new(
+    private static Sample SampleOf(RoundRow row, IFailoverServers product, int repeat, RoundResult round, Processor used) => new(
         row.Name,
         product.Name,
         repeat,
-        round.Operations * row.KeysOfRequest / round.Seconds,
+        row switch
+        {
+            LoadRow load => round.Operations * load.KeysOfRequest / round.Seconds,
+            CostRow => used.Servers * 1e6 / Math.Max(1, round.Operations),
+            _ => round.Latency.Percentile(0.99) / 1e6,
+        },
         round.Latency.Percentile(0.5) / 1e6,
         round.Latency.Percentile(0.99) / 1e6,
         round.Errors,
         round.LastError,
         round.Operations == 0 ? null : used.Servers * 1e6 / round.Operations,
-        used.Others / round.Seconds);
+        used.Others / round.Seconds)
+    {
+        Rate = round.Operations / round.Seconds,
+    };
 
-    private ClientLoad LoadOf(IFailoverServers product, LoadRow row) =>
-        new(row.IsGateway && product.Name == Sample.Etcd ? Dialects.EtcdJson : product.Dialect, _rows, row.Connections);
+    private RoundResult Run(IFailoverServers product, IPEndPoint node, RoundRow row, TimeSpan duration, CancellationToken stop) => row switch
+    {
+        LoadRow load => new ClientLoad(load.IsGateway && product.Name == Sample.Etcd ? Dialects.EtcdJson : product.Dialect, _rows, load.Connections)
+            .Run(node, load.Work, load.Clients, duration, stop),
+        CostRow cost => new ClientLoad(product.Name == Sample.Etcd ? cost.Etcd : cost.Ours, _rows, cost.Connections)
+            .Run(node, cost.Work, cost.Clients, duration, stop),
+        _ => WatchRound.Run(node, _rows, duration, stop),
+    };
 
     /// <summary>What the load generator does by itself, over both protocols and with as many clients as the rows have.</summary>
     private async Task CeilingsAsync(CancellationToken stop)
@@ -85,7 +108,7 @@ internal sealed class LoadPart(SuiteContext context, IReadOnlyList<LoadRow> want
             IPEndPoint node = await servers.NodeAsync(Via.Leader, stop);
             var load = new ClientLoad(dialect, _rows);
             load.Run(node, Work.GetLocal, 64, context.Options.WarmUp, stop);
-            foreach (var clients in wanted.Select(row => row.Clients).Distinct().Order())
+            foreach (var clients in wanted.OfType<LoadRow>().Select(row => row.Clients).Distinct().Order())
             {
                 var round = load.Run(node, Work.GetLocal, clients, context.Options.Duration, stop);
                 context.Ceilings.Add(new Ceiling(

@@ -23,6 +23,9 @@ internal sealed record Sample(
     double? ServerMicroseconds = null,
     double? OtherProcessors = null)
 {
+    /// <summary>Under load: requests a second.</summary>
+    public double? Rate { get; init; }
+
     /// <summary>The name of this product.</summary>
     public const string Ours = "raftcluster";
 

@@ -52,6 +52,7 @@ internal static class SuiteMarkdown
         text.AppendLine(CultureInfo.InvariantCulture, $"this machine and its disk, as their defaults make them, three nodes each unless said otherwise; keys of 32 bytes, values of 256;");
         text.AppendLine(CultureInfo.InvariantCulture, $"rounds of {report.Seconds:0.#} s, one product after the other, the order turned round each time. Figures are medians of the repeats.");
         text.AppendLine(report.IsPackaged ? "The node is the one of the packages (`deploy/package`)." : "The node is the one of `dotnet build`.");
+        text.AppendLine(CultureInfo.InvariantCulture, $"Requests pick their rows at random from {report.Stored:N0}.{(report.EtcdVersion is { } version ? $" etcd is version {version}." : "")}");
         var repeats = judgements.Select(judgement => judgement.Ours.Count).DefaultIfEmpty().Min();
         if (repeats < Condition.EnoughRepeats)
         {
@@ -112,13 +113,13 @@ internal static class SuiteMarkdown
     {
         text.AppendLine("## Each product");
         text.AppendLine();
-        text.AppendLine("| Row | Product | Median | Least | Most | Repeats | p50 ms | p99 ms | Servers µs/request |");
-        text.AppendLine("|---|---|--:|--:|--:|--:|--:|--:|--:|");
+        text.AppendLine("| Row | Product | Median | Least | Most | Repeats | p50 ms | p99 ms | Servers µs/request | Requests/s |");
+        text.AppendLine("|---|---|--:|--:|--:|--:|--:|--:|--:|--:|");
         foreach (var samples in judgements.SelectMany(judgement => (IReadOnlyList<Sample>[])[judgement.Ours, judgement.Etcd]).Where(samples => samples.Count > 0))
         {
             string Of(Func<Sample, double?> figure) =>
                 samples.Select(figure).OfType<double>().ToList() is { Count: > 0 } values ? Figure(Statistics.Median(values)) : "";
-            text.AppendLine(CultureInfo.InvariantCulture, $"| {samples[0].Row} | {samples[0].Product} | {Median(samples)} | {Figure(samples.Min(sample => sample.Value))} | {Figure(samples.Max(sample => sample.Value))} | {samples.Count} | {Of(sample => sample.P50)} | {Of(sample => sample.P99)} | {Of(sample => sample.ServerMicroseconds)} |");
+            text.AppendLine(CultureInfo.InvariantCulture, $"| {samples[0].Row} | {samples[0].Product} | {Median(samples)} | {Figure(samples.Min(sample => sample.Value))} | {Figure(samples.Max(sample => sample.Value))} | {samples.Count} | {Of(sample => sample.P50)} | {Of(sample => sample.P99)} | {Of(sample => sample.ServerMicroseconds)} | {Of(sample => sample.Rate)} |");
         }
 
         text.AppendLine();

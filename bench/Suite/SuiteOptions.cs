@@ -12,7 +12,7 @@ internal sealed record SuiteOptions
     /// <summary>How often each way of losing a leader is tried: 1 to 1,000.</summary>
     public required int Gaps { get; init; }
 
-    /// <summary>How many rows of 256 bytes are stored for memory, restart and catch-up.</summary>
+    /// <summary>How many rows of 256 bytes are stored under load, and for memory, restart and catch-up.</summary>
     public required int Stored { get; init; }
 
     /// <summary>How long a round under load lasts.</summary>

@@ -8,7 +8,7 @@ namespace RaftCluster.Bench.Suite;
 /// <param name="Processors">How many the machine has.</param>
 /// <param name="System">Its operating system.</param>
 /// <param name="Seconds">How long a round under load lasted.</param>
-/// <param name="Stored">How many rows were stored for memory, restart and catch-up.</param>
+/// <param name="Stored">How many rows were stored under load, and for memory, restart and catch-up.</param>
 /// <param name="Rows">What came out for each row.</param>
 /// <param name="Samples">What was measured.</param>
 /// <param name="Ceilings">What the load generator does by itself.</param>
@@ -26,6 +26,9 @@ internal sealed record SuiteReport(
 {
     /// <summary>Whether the node was a program of machine code alone, as packages have it, and not an assembly that the runtime runs.</summary>
     public bool IsPackaged { get; init; }
+
+    /// <summary>The version of etcd; null when there was none.</summary>
+    public string? EtcdVersion { get; init; }
 
     /// <summary>Reads a file.</summary>
     /// <exception cref="IOException">It is not there, or no such report.</exception>

@@ -8,6 +8,7 @@ namespace RaftCluster.Bench.Suite;
 internal sealed class SuiteRun(SuiteOptions options)
 {
     private readonly DateTimeOffset _at = DateTimeOffset.UtcNow;
+    private readonly string? _etcdVersion = options.EtcdProgram is { } etcd ? EtcdServers.VersionOf(etcd) : null;
     private readonly SuiteReport? _earlier = options.Against is { } path ? SuiteReport.Read(path) : null;
 
     /// <summary>Measures and reports.</summary>
@@ -17,7 +18,7 @@ internal sealed class SuiteRun(SuiteOptions options)
         var context = new SuiteContext(options, Write);
         try
         {
-            await PartAsync<LoadRow>(rows => new LoadPart(context, rows).RunAsync(stop));
+            await PartAsync<RoundRow>(rows => new LoadPart(context, rows).RunAsync(stop));
             await PartAsync<StoredRow>(rows => new StoredPart(context, rows).RunAsync(stop));
             await PartAsync<GapRow>(rows => new GapPart(context, rows).RunAsync(stop));
             await PartAsync<StartRow>(rows => new StartPart(context, rows).RunAsync(stop));
@@ -52,6 +53,7 @@ internal sealed class SuiteRun(SuiteOptions options)
             context.Probes)
         {
             IsPackaged = !RaftServers.IsAssembly(options.Program),
+            EtcdVersion = _etcdVersion,
         };
         return (report, _earlier is null ? null : Change.Between(_earlier, report));
     }

@@ -22,6 +22,9 @@ internal static class Dialects
     /// <summary>This product's HTTP/1.1.</summary>
     public static IDialect Raft { get; } = new RaftHttp();
 
+    /// <summary>This product's HTTP/2.</summary>
+    public static IDialect RaftHttp2 { get; } = new RaftHttp2();
+
     /// <summary>etcd's gRPC.</summary>
     public static IDialect EtcdGrpc { get; } = new EtcdGrpc();
 

@@ -25,38 +25,44 @@ internal sealed class EtcdGrpc : IDialect
     /// <inheritdoc/>
     public IConnection Open(IPEndPoint node, Work work, Rows rows, int slots) => work switch
     {
-        Work.Put or Work.PutGathered or Work.PutTable or Work.PutCopied or Work.PutCopiedOne => new GrpcConnection(node, Put(rows), slots),
-        Work.GetLinearizable or Work.GetCopied => new GrpcConnection(node, Get(rows), slots),
-        Work.GetLocal or Work.GetSession => new GrpcConnection(node, Get(rows, Field7Varint, 1), slots),
-        Work.Mix => new GrpcConnection(node, Get(rows), slots, tenth: Put(rows)),
-        _ => new GrpcConnection(node, Transaction(rows), slots),
+        Work.Put or Work.PutGathered or Work.PutTable or Work.PutCopied or Work.PutCopiedOne => Put(rows).Open(node, rows, slots),
+        Work.GetLinearizable or Work.GetCopied => Get(rows).Open(node, rows, slots),
+        Work.GetLocal or Work.GetSession => Get(rows, Field7Varint, 1).Open(node, rows, slots),
+        Work.Mix => Get(rows).Open(node, rows, slots, tenth: Put(rows)),
+        _ => Transaction(rows).Open(node, rows, slots),
     };
 
     /// <summary>Whether a message has a field, at its top level.</summary>
     public static bool HasField(ReadOnlySpan<byte> message, byte wanted)
     {
-        while (!message.IsEmpty)
+        while (NextField(ref message) is var (tag, _))
         {
-            var tag = message[0];
             if (tag == wanted)
             {
                 return true;
             }
-
-            message = message[1..];
-            var number = Varint(ref message);
-            if ((tag & 7) == 2)
-            {
-                if (number > (ulong)message.Length)
-                {
-                    return false;
-                }
-
-                message = message[(int)number..];
-            }
         }
 
         return false;
+    }
+
+    /// <summary>Takes a field off a message: its tag, and its number or length. Null at the end.</summary>
+    public static (byte Tag, ulong Number)? NextField(ref ReadOnlySpan<byte> message)
+    {
+        if (message.IsEmpty)
+        {
+            return null;
+        }
+
+        var tag = message[0];
+        message = message[1..];
+        var number = Varint(ref message);
+        if ((tag & 7) == 2)
+        {
+            message = message[(int)Math.Min(number, (ulong)message.Length)..];
+        }
+
+        return (tag, number);
     }
 
     private static GrpcRequest Put(Rows rows) => new(
@@ -85,7 +91,8 @@ internal sealed class EtcdGrpc : IDialect
 
     private static Template KeyField(Rows rows) => new Template(rows).Add([Field1Bytes, .. Varint(rows.KeySize)]).AddKey();
 
-    private static byte[] Varint(int value)
+    /// <summary>A number as messages have it.</summary>
+    public static byte[] Varint(int value)
     {
         var bytes = new List<byte>(5);
         var rest = (uint)value;

@@ -71,7 +71,8 @@ internal sealed class RaftHttp : IDialect
         return answer.IsSuccessStatusCode ? table : throw new IOException($"{node} makes no table {table}: {(int)answer.StatusCode}");
     });
 
-    private static Http1Request Transaction(IPEndPoint node, Rows rows)
+    /// <summary>The JSON of a transaction of puts.</summary>
+    public static Template TransactionBody(Rows rows)
     {
         var body = new Template(rows).Add("{\"then\":["u8);
         for (var at = 0; at < WorkNames.TransactionKeys; at++)
@@ -83,13 +84,18 @@ internal sealed class RaftHttp : IDialect
                 .Add("\"}"u8);
         }
 
-        body.Add("]}"u8);
+        return body.Add("]}"u8);
+    }
+
+    private static Http1Request Transaction(IPEndPoint node, Rows rows)
+    {
+        var body = TransactionBody(rows);
         var head = $"POST /v1/txn HTTP/1.1\r\nHost: {node}\r\nContent-Type: application/json\r\nContent-Length: {body.Length}\r\n\r\n";
         return new Http1Request(new Template(rows).Add(Encoding.ASCII.GetBytes(head)).Add(body), static (status, _) => status == 200);
     }
 
     /// <summary>What a client has seen that has seen the rows as they are now.</summary>
-    private static string Session(IPEndPoint node, Rows rows)
+    public static string Session(IPEndPoint node, Rows rows)
     {
         using var http = new HttpClient();
         using var asked = new HttpRequestMessage(
