@@ -1,6 +1,9 @@
 namespace RaftCluster.StateMachine;
 
-/// <summary>One change that a caller asks for. A transaction in the log is one command today.</summary>
+/// <summary>
+/// A put or a delete that stands alone, in the encoding of the first entry format. It stays beside <see cref="Operation"/> because it is
+/// applied straight from the entry's bytes, without an overlay or a copy of the value.
+/// </summary>
 /// <param name="Table">The table's name: 1 to 128 bytes of UTF-8; <c>kv</c> is built in.</param>
 public abstract record Command(string Table)
 {

@@ -30,6 +30,9 @@ public static class EntryCodec
     /// <summary>The newest format this code writes. It reads every format up to this one.</summary>
     public const byte Format = 4;
 
+    /// <summary>The oldest format that has transactions of several operations. Every release reads it.</summary>
+    public const byte FormatOfTransactions = 2;
+
     /// <summary>The oldest format that has <see cref="ConditionSubject.Amount"/>.</summary>
     public const byte FormatOfAmounts = 3;
 
@@ -78,7 +81,6 @@ public static class EntryCodec
     internal const int LongestBound = LongestKey + 1;
 
     private const byte PlainFormat = 1;
-    internal const byte FormatOfTransactions = 2;
     private const int LengthOfLater = 2;
 
     // UTF-16 that is no text must not be replaced in silence: two names could become one.

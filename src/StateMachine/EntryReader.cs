@@ -54,16 +54,9 @@ public ref struct EntryReader
         return true;
     }
 
-    internal static ReadOnlySpan<byte> ReadTable(scoped ref SpanReader reader)
-    {
-        var table = reader.Utf8Slice(reader.U8("table length"), "table");
-        reader.Require(table.Length is >= 1 and <= EntryCodec.MaximumTableLength, "table is beyond its limits");
-        return table;
-    }
-
     private static TransactionView ReadPut(scoped ref SpanReader reader, TransactionFrame? frame)
     {
-        var table = ReadTable(ref reader);
+        var table = reader.ReadTableBytes();
         var when = ReadPrecondition(ref reader);
         var key = reader.Key("key");
         RequireKey(ref reader, key);
@@ -73,7 +66,7 @@ public ref struct EntryReader
 
     private static TransactionView ReadDelete(scoped ref SpanReader reader, TransactionFrame? frame)
     {
-        var table = ReadTable(ref reader);
+        var table = reader.ReadTableBytes();
         var when = ReadPrecondition(ref reader);
         var key = reader.Rest();
         RequireKey(ref reader, key);
@@ -82,7 +75,7 @@ public ref struct EntryReader
 
     private static TransactionView ReadDeleteRange(scoped ref SpanReader reader, TransactionFrame? frame)
     {
-        var table = ReadTable(ref reader);
+        var table = reader.ReadTableBytes();
         var start = reader.Key("start");
         var end = reader.Rest();
         reader.Require(start.Length <= EntryCodec.LongestBound, "start is longer than a key");

@@ -96,12 +96,5 @@ public static class Growth
 
     private static long LengthOf(Row row) => row.Key.Length + row.Value.Length;
 
-    private static bool Grows(Operation operation) => operation switch
-    {
-        Operation.Choose choose => choose.Then.Any(Grows) || choose.Else.Any(Grows),
-        Operation.MergeRow or Operation.Put or Operation.Rewrite or Operation.Patch or Operation.Add or Operation.GrantLease or Operation.AcquireLock => true,
-        Operation.Delete or Operation.DeleteRange or Operation.Get or Operation.Range or Operation.EndLeases
-            or Operation.ReleaseLock or Operation.LeaveQueue or Operation.Compact => false,
-        _ => throw new InvariantException($"nobody said whether {operation.GetType().Name} grows"),
-    };
+    private static bool Grows(Operation operation) => operation.Grows;
 }

@@ -55,7 +55,7 @@ public static class OutcomeCodec
                 writer.U16(transacted.Results.Length, "results");
                 foreach (var result in transacted.Results)
                 {
-                    ResultCodec.Write(writer, result);
+                    result.Write(writer);
                 }
 
                 break;

@@ -57,7 +57,7 @@ internal static class TransactionText
     private static void AppendBranch(StringBuilder text, ImmutableArray<Operation> branch)
     {
         text.Append('{');
-        Append(text, branch, ", ", OperationText.Append);
+        Append(text, branch, ", ", static (text, operation) => text.Append(operation.Describe()));
         text.Append('}');
     }
 
@@ -134,7 +134,7 @@ internal static class TransactionText
         json.WriteStartArray(name);
         foreach (var operation in branch)
         {
-            OperationText.Write(json, operation);
+            operation.Describe(json);
         }
 
         json.WriteEndArray();

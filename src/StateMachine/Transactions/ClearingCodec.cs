@@ -11,9 +11,9 @@ internal static class ClearingCodec
     public static void Write(ByteWriter writer, Clearing clearing)
     {
         Invariant.Holds(clearing.Table[0] != '$', "system tables are not cleared");
-        OperationCodec.WriteTable(writer, clearing.Table);
-        OperationCodec.WriteKey(writer, clearing.Range.Start.Span, least: 0);
-        OperationCodec.WriteKey(writer, clearing.Range.End.Span, least: 0);
+        writer.WriteTable(clearing.Table);
+        writer.WriteKey(clearing.Range.Start.Span, least: 0);
+        writer.WriteKey(clearing.Range.End.Span, least: 0);
         writer.I64(clearing.Known.Revision);
         writer.I64(clearing.Known.Size.Rows);
         writer.I64(clearing.Known.Size.Bytes);
@@ -22,9 +22,9 @@ internal static class ClearingCodec
 
     public static Clearing Read(scoped ref SpanReader reader)
     {
-        var table = OperationCodec.ReadTable(ref reader);
+        var table = reader.ReadTable();
         reader.Require(table[0] != '$', "a system table is cleared");
-        var range = new KeyRange(OperationCodec.ReadKey(ref reader, least: 0), OperationCodec.ReadKey(ref reader, least: 0));
+        var range = new KeyRange(reader.ReadKey(least: 0), reader.ReadKey(least: 0));
         var known = new KnownSize(reader.I64("revision"), new TableSize(reader.I64("rows"), reader.I64("bytes")));
         reader.Require(known is { Revision: >= 0, Size: { Rows: >= 0, Bytes: >= 0 } }, "what the range held is negative");
         return new Clearing(TransactionCodec.Read(ref reader), table, range, known);

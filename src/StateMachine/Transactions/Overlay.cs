@@ -155,7 +155,9 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
         return Floor;
     }
 
-    public void Fail(FailureKind kind, string detail) => Failure ??= new OperationFailure.Impossible(kind, detail);
+    public void Fail(FailureKind kind, string detail) => Fail(new OperationFailure.Impossible(kind, detail));
+
+    public void Fail(OperationFailure failure) => Failure ??= failure;
 
     private static Row ToRow(IRowWalk stored, bool withValue) => new(
         stored.Key.ToArray(),

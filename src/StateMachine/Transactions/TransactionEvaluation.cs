@@ -30,16 +30,16 @@ internal static class TransactionEvaluation
         var succeeded = transaction.If.All(condition => ConditionEvaluation.IsTrue(condition, rows));
         var branch = succeeded ? transaction.Then : transaction.Else;
         var results = ImmutableArray.CreateBuilder<OperationResult>(branch.Length);
-        var evaluation = new OperationEvaluation(rows, guards, fences, shared, Decisions.Of(branch, rows));
+        var context = new OperationContext(rows, guards, fences, shared, Decisions.Of(branch, rows));
         foreach (var operation in branch)
         {
-            if (evaluation.TryDo(operation, out var failure) is { } result)
+            if (context.TryDo(operation) is { } result)
             {
                 results.Add(result);
                 continue;
             }
 
-            return failure switch
+            return rows.Failure switch
             {
                 OperationFailure.Impossible why =>
                     new Outcome.Failed(revision, why.Kind, results.Count, why.Detail, InElse: !succeeded),

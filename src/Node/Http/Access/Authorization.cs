@@ -1,8 +1,8 @@
-using System.Globalization;
 using System.Text;
-using System.Text.Json;
+using RaftCluster.Node.Http.Batches;
 using RaftCluster.Node.Http.Leases;
 using RaftCluster.Node.Http.Locks;
+using RaftCluster.Node.Http.Transactions;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
@@ -67,20 +67,15 @@ internal static class Authorization
     public static Problem? OfNone(Call call, Caller caller) => null;
 
     /// <summary>Of a transaction, and whether its token may write, if it does.</summary>
-    /// <param name="call">The request.</param>
-    /// <param name="transaction">Its body, which was read and found sound.</param>
-    public static Problem? OfTransaction(Call call, JsonElement transaction) =>
-        call.Caller is null or { Right: Right.Admin } ? null : Of(call, call.Caller, Parts(transaction));
+    public static Problem? OfTransaction(Call call, TransactionInput transaction) =>
+        call.Caller is null or { Right: Right.Admin } or { Right: Right.Write, IsLimited: false }
+            ? null
+            : Of(call, call.Caller, transaction.Touches(), transaction.Leases());
 
     /// <summary>Of all that a batch writes.</summary>
-    /// <inheritdoc cref="OfTransaction"/>
-    public static Problem? OfBatch(Call call, JsonElement batch) =>
-        call.Caller is not { IsLimited: true } ? null
-        : Of(call, call.Caller, batch.GetProperty("items").EnumerateArray().SelectMany(item => item.TryGetProperty("op", out _) ? [item] : Parts(item)));
-
-    private static IEnumerable<JsonElement> Parts(JsonElement transaction) =>
-        ((string[])["if", "then", "else"]).SelectMany(member =>
-            transaction.TryGetProperty(member, out var list) ? list.EnumerateArray() : Enumerable.Empty<JsonElement>());
+    public static Problem? OfBatch(Call call, BatchItem[] items) => call.Caller is not { IsLimited: true }
+        ? null
+        : Of(call, call.Caller, items.SelectMany(item => item.Input.Touches()), items.SelectMany(item => item.Input.Leases()));
 
     /// <summary>Of the lease that a row is put on: with something of its own on it, one could keep others' rows, or fill it up.</summary>
     private static Problem? OfLeaseNamed(Call call, Caller caller) =>
@@ -97,41 +92,7 @@ internal static class Authorization
         return LeaseScopes.MayUse(caller, rows, lease) ? null : caller.Beyond($"all that is on lease {lease}, or for what its maker put there");
     }
 
-    private static Problem? Of(Call call, Caller caller, IEnumerable<JsonElement> parts)
-    {
-        var leases = new HashSet<long>();
-        foreach (var part in parts)
-        {
-            if (Of(caller, part) is { } problem)
-            {
-                return problem;
-            }
-
-            if (caller.IsLimited && part.TryGetProperty("lease", out var lease))
-            {
-                leases.Add(lease.ValueKind == JsonValueKind.String ? long.Parse(lease.GetString()!, CultureInfo.InvariantCulture) : lease.GetInt64());
-            }
-        }
-
-        return leases.Select(lease => OfLease(call, caller, lease)).FirstOrDefault(problem => problem is not null);
-    }
-
-    private static Problem? Of(Caller caller, JsonElement part)
-    {
-        // A condition has an op too, and may have none: it compares.
-        var right = Text(part, "op") is null or "get" or "range" or "eq" or "ne" or "lt" or "le" or "gt" or "ge" ? Right.Read : Right.Write;
-        var table = Text(part, "table") ?? TableNames.KeyValue;
-        var keys = Key(part, "key") is { } key ? new KeyRange(key, (byte[])[.. key, 0])
-            : Key(part, "prefix") is { } prefix ? KeyRange.Prefix(prefix)
-            : new KeyRange(Key(part, "start"), Key(part, "end"));
-        return caller.Require(right) ?? caller.Require(table, keys);
-    }
-
-    /// <summary>A key in either form; null when there is none.</summary>
-    private static byte[]? Key(JsonElement part, string member) =>
-        Text(part, member) is { } text ? Encoding.UTF8.GetBytes(text)
-        : part.TryGetProperty($"{member}64", out var bytes) ? Convert.FromBase64String(bytes.GetString()!)
-        : null;
-
-    private static string? Text(JsonElement part, string member) => part.TryGetProperty(member, out var text) ? text.GetString() : null;
+    private static Problem? Of(Call call, Caller caller, IEnumerable<TouchedKeys> touched, IEnumerable<long> leases) =>
+        touched.Select(caller.Require).FirstOrDefault(problem => problem is not null)
+        ?? (caller.IsLimited ? leases.Distinct().Select(lease => OfLease(call, caller, lease)).FirstOrDefault(problem => problem is not null) : null);
 }

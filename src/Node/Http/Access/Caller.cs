@@ -25,6 +25,10 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
     /// <summary>Refuses a row that it is not for.</summary>
     public Problem? Require(string table, ReadOnlyMemory<byte> key) => Require(table, OneKey(key));
 
+    /// <summary>Refuses keys that it may not read or write as a request would.</summary>
+    public Problem? Require(TouchedKeys keys) => Require(keys.Writes ? Right.Write : Right.Read)
+        ?? Require(keys.Table, keys.End is { } end ? new KeyRange(keys.Start, end) : OneKey(keys.Start));
+
     /// <summary>Whether it is for all rows that another token is limited to.</summary>
     public bool IsFor(Scope other) => !IsLimited || On.Any(scope => scope.Covers(other));
 

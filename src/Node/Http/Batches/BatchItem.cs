@@ -27,11 +27,21 @@ internal sealed class BatchItem : Change
     /// <summary>What tells it from another item of the same key: a hash of its text; 0 when it has no key.</summary>
     public Hash128 Hash { get; }
 
-    /// <summary>The oldest version that knows all of it, as far as that is not any.</summary>
-    public byte OldestVersion =>
-        _input.Then.Concat(_input.Else).Any(operation => operation.HasLongKey) ? EntryCodec.FormatOfLongKeys
-        : _input.If.Any(condition => condition.IsOfAmount) ? EntryCodec.FormatOfAmounts
-        : (byte)0;
+    /// <summary>The item as a transaction.</summary>
+    public TransactionInput Input => _input;
+
+    /// <summary>The oldest version that knows all of it; 0 when every version does.</summary>
+    public byte OldestVersion
+    {
+        get
+        {
+            var ofConditions = _input.If.Any(condition => condition.IsOfAmount) ? EntryCodec.FormatOfAmounts : (byte)0;
+            var format = _input.Else.Aggregate(_input.Then.Aggregate(ofConditions, Later), Later);
+            return format > EntryCodec.FormatOfTransactions ? format : (byte)0;
+
+            static byte Later(byte format, OperationInput operation) => Math.Max(format, operation.Stated.OldestFormat());
+        }
+    }
 
     /// <summary>Reads an item, which is strict JSON already.</summary>
     /// <param name="json">What was sent.</param>
@@ -62,9 +72,11 @@ internal sealed class BatchItem : Change
                 return fault;
             }
 
-            if (only.Name is not ("put" or "delete" or "patch" or "add"))
+            if (only.Head.Form.Effect != OperationEffect.WritesRow)
             {
-                return new Fault(Places.Join(place, "op"), "can be put, delete, patch or add: an item writes one row, or is a transaction");
+                return new Fault(
+                    Places.Join(place, "op"),
+                    $"can be {OperationForm.List(OperationEffect.WritesRow)}: an item writes one row, or is a transaction");
             }
 
             input = new TransactionInput([], [only], []) { Place = place };
@@ -79,7 +91,7 @@ internal sealed class BatchItem : Change
         }
         else if (input.Then.Concat(input.Else).FirstOrDefault(operation => operation.IsRead) is { } read)
         {
-            return new Fault(Places.Join(read.Place, "op"), $"is {read.Name}: a batch writes; a transaction that reads is a request of its own");
+            return new Fault(Places.Join(read.Place, "op"), $"is {read.Head.Form.Name}: a batch writes; a transaction that reads is a request of its own");
         }
 
         item = new BatchItem(input, only, key, key is null ? 0 : RequestHash.Of(JsonMarshal.GetRawUtf8Value(json)));
@@ -87,10 +99,10 @@ internal sealed class BatchItem : Change
     }
 
     /// <inheritdoc/>
-    public override Plan Prepare(Call call) => Plain(call) ?? Transact.Prepare(call, _input);
+    public override Plan Prepare(Call call) => Plain() ?? Transact.Prepare(call, _input);
 
     /// <inheritdoc/>
-    public override ReadOnlyMemory<byte> Ahead(Call call) => Plain(call)?.Transaction ?? default;
+    public override ReadOnlyMemory<byte> Ahead(Call call) => Plain()?.Transaction ?? default;
 
     /// <inheritdoc/>
     public override string? FieldOf(Outcome.Failed failed) => Transact.FieldOf(failed, _input);
@@ -135,15 +147,14 @@ internal sealed class BatchItem : Change
 
     /// <summary>A put or a delete of a row of bytes needs no transaction around it.</summary>
     /// <returns>Null when it is none.</returns>
-    private Plan? Plain(Call call)
+    private Plan? Plain()
     {
-        if (_only is not { Table: TableNames.KeyValue, MakesKey: false, TtlMs: 0, Name: "put" or "delete" }
-            || _only.Bind(Table.KeyValue, new Moment(call.Api.Consensus.Clock.GetUtcNow()), out var bound) is not null)
+        if (_only is not { Table: TableNames.KeyValue, MakesKey: false })
         {
             return null;
         }
 
-        return bound switch
+        return _only.Stated switch
         {
             Operation.Put put when put.Lease == default => Plan.Propose(EntryCodec.EncodePut(
                 put.Table, put.Key.Span, new ReadOnlySequence<byte>(put.Value), put.ContentType, Precondition.None)),

@@ -33,7 +33,7 @@ internal static class WriteBatch
                 problem = JsonRequest.Refuse(fault);
             }
 
-            problem ??= Authorization.OfBatch(call, request!.Json);
+            problem ??= Authorization.OfBatch(call, items);
 
             await (problem is not null ? call.RefuseAsync(problem) : AnswerAsync(call, items, request!.Body));
         }

@@ -11,8 +11,9 @@ namespace RaftCluster.Node.Http.Transactions;
 /// </summary>
 /// <param name="Place">Where it stands in the request.</param>
 /// <param name="Table">The table's name.</param>
+/// <param name="Key">The key of the row that it looks at.</param>
 /// <param name="Bind">What it is, when the table is known.</param>
-internal sealed record ConditionInput(string Place, string Table, Binding<IReadOnlyList<Condition>> Bind)
+internal sealed record ConditionInput(string Place, string Table, byte[] Key, Binding<IReadOnlyList<Condition>> Bind)
 {
     private static readonly string[] _subjects = ["revision", "version", "created", "exists", "value", "value64", "column"];
 
@@ -32,7 +33,7 @@ internal sealed record ConditionInput(string Place, string Table, Binding<IReadO
             : isOfAmount ? Always(Condition.OnAmount(table, key, comparison, JsonText.Of(reader.Take("value")!.Value)))
             : Read(reader, subject, table, key, comparison);
         reader.End();
-        condition = new ConditionInput(place, table, bind!) { IsOfAmount = isOfAmount };
+        condition = new ConditionInput(place, table, key, bind!) { IsOfAmount = isOfAmount };
         return reader.Fault?.In(place);
     }
 

@@ -33,9 +33,6 @@ internal sealed class ObjectReader
     /// <summary>The first thing that is wrong; null when nothing is.</summary>
     public Fault? Fault { get; private set; }
 
-    /// <summary>Whether a key was taken that earlier versions do not know.</summary>
-    public bool HasLongKey { get; private set; }
-
     /// <summary>Whether a member is stated that has not been taken.</summary>
     public bool Has(string name) => Find(name, out _);
 
@@ -60,6 +57,18 @@ internal sealed class ObjectReader
 
         _taken++;
         return value;
+    }
+
+    /// <summary>Takes any value, which must be there.</summary>
+    public JsonElement Required(string name)
+    {
+        var value = Take(name);
+        if (value is null)
+        {
+            Fail(name, "is missing");
+        }
+
+        return value ?? default;
     }
 
     /// <summary>Takes a string; null when there is none.</summary>
@@ -134,7 +143,6 @@ internal sealed class ObjectReader
             return null;
         }
 
-        HasLongKey |= key.Length > EntryCodec.MaximumKeyLength;
         if (Keys.Check(name, key, mayBeEmpty, table) is { } problem)
         {
             Fault ??= new Fault(name, problem.Detail[(name.Length + 1)..]);
@@ -153,6 +161,23 @@ internal sealed class ObjectReader
         }
 
         return key ?? [];
+    }
+
+    /// <summary>Takes a prefix, or the bounds of a range.</summary>
+    public KeyRange Range(string table)
+    {
+        var (prefix, start, end) = (Key("prefix", table, true), Key("start", table, true), Key("end", table, true));
+        if (prefix is not null && (start is not null || end is not null))
+        {
+            Fail("prefix", "does not go with start or end: state one or the other");
+        }
+
+        if (start is not null && end is { Length: > 0 } && end.AsSpan().SequenceCompareTo(start) < 0)
+        {
+            Fail("end", "is before start");
+        }
+
+        return prefix is not null ? KeyRange.Prefix(prefix) : new KeyRange(start, end);
     }
 
     /// <summary>Takes bytes as base64; null when there are none.</summary>

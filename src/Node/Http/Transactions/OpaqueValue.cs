@@ -1,3 +1,6 @@
+using System.Globalization;
+using RaftCluster.Node.Tables;
+
 namespace RaftCluster.Node.Http.Transactions;
 
 /// <summary>A value of kv in JSON: text in <c>value</c>, or any bytes as base64 in <c>value64</c>.</summary>
@@ -23,4 +26,20 @@ internal static class OpaqueValue
 
         return reader.Utf8("value") ?? [];
     }
+
+    /// <summary>Takes a value that is to be stored, within the node's limit.</summary>
+    public static byte[] Read(ObjectReader reader, int longest)
+    {
+        var value = Read(reader);
+        if (value.Length > longest)
+        {
+            reader.Fail(TooLong(longest));
+        }
+
+        return value;
+    }
+
+    /// <summary>The fault of a value beyond the node's limit.</summary>
+    public static Fault TooLong(int longest) =>
+        new("value", string.Create(CultureInfo.InvariantCulture, $"has more than {longest} bytes"), FaultKind.TooLong);
 }

@@ -35,8 +35,8 @@ internal static class ResultWriter
         for (var at = 0; at < operations.Length; at++)
         {
             json.WriteStartObject();
-            json.WriteString("op", operations[at].Name);
-            Write(json, transacted, operations[at], transacted.Results[at], formOf);
+            json.WriteString("op", operations[at].Head.Form.Name);
+            operations[at].WriteResult(json, transacted.Results[at], transacted.Revision, formOf);
             json.WriteEndObject();
         }
 
@@ -53,92 +53,6 @@ internal static class ResultWriter
             json.WriteNumber("revision", transacted.Revision);
         }
 
-        Write(json, transacted, operation, result, static table => throw new InvariantException($"no rows of {table} are shown"));
-    }
-
-    private static void Write(
-        Utf8JsonWriter json, Outcome.Transacted transacted, OperationInput operation, OperationResult result, Func<string, RowForm> formOf)
-    {
-        switch (result)
-        {
-            case OperationResult.Written written:
-                WriteWritten(json, transacted.Revision, written.Version);
-                if (operation.MakesKey)
-                {
-                    json.WriteString("key", written.Key.Span);
-                }
-
-                if (written.Lease > 0)
-                {
-                    ExactJson.WriteId(json, "lease", written.Lease);
-                }
-
-                break;
-            case OperationResult.Deleted deleted:
-                json.WriteBoolean("deleted", deleted.Existed);
-                break;
-            case OperationResult.RangeDeleted deleted:
-                json.WriteNumber("deleted", deleted.Count);
-                break;
-            case OperationResult.Got got:
-                json.WritePropertyName("row");
-                WriteRow(json, got.Row, formOf(operation.Table));
-                break;
-            case OperationResult.Ranged ranged:
-                Write(json, operation, ranged, formOf);
-                break;
-            case OperationResult.Patched patched:
-                json.WriteBoolean("found", patched.Found);
-                if (patched.Found)
-                {
-                    WriteWritten(json, transacted.Revision, patched.Version);
-                }
-
-                break;
-            case OperationResult.Added added:
-                json.WritePropertyName("value");
-                json.WriteRawValue(added.Value.Span, skipInputValidation: true);
-                WriteWritten(json, transacted.Revision, added.Version);
-                break;
-            default:
-                throw new InvariantException($"no answer for {result}");
-        }
-    }
-
-    private static void Write(
-        Utf8JsonWriter json, OperationInput operation, OperationResult.Ranged ranged, Func<string, RowForm> formOf)
-    {
-        if (!operation.CountOnly)
-        {
-            var form = formOf(operation.Table);
-            json.WriteStartArray("items");
-            foreach (var row in ranged.Rows)
-            {
-                ItemWriter.Write(json, row, form, operation.KeysOnly);
-            }
-
-            json.WriteEndArray();
-        }
-
-        json.WriteNumber("count", ranged.Count);
-        json.WriteBoolean("more", ranged.More);
-    }
-
-    private static void WriteRow(Utf8JsonWriter json, Row? row, RowForm form)
-    {
-        if (row is null)
-        {
-            json.WriteNullValue();
-        }
-        else
-        {
-            ItemWriter.Write(json, row, form, keysOnly: false);
-        }
-    }
-
-    private static void WriteWritten(Utf8JsonWriter json, long revision, long version)
-    {
-        json.WriteNumber("revision", revision);
-        json.WriteNumber("version", version);
+        operation.WriteResult(json, result, transacted.Revision, static table => throw new InvariantException($"no rows of {table} are shown"));
     }
 }

@@ -27,7 +27,7 @@ internal sealed class Transact(TransactionInput input) : Write
                 problem = JsonRequest.Refuse(fault);
             }
 
-            problem ??= Authorization.OfTransaction(call, request!.Json);
+            problem ??= Authorization.OfTransaction(call, input!);
 
             await (problem is not null ? call.RefuseAsync(problem)
                 : TransactionRead.IsOne(call, input!) ? TransactionRead.AnswerAsync(call, input!, request!.Body)

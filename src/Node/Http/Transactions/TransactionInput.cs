@@ -29,7 +29,7 @@ internal sealed record TransactionInput(
         }
 
         ReadItem<OperationInput> operation = (JsonElement item, string place, out OperationInput read) =>
-            OperationInput.Read(item, place, longestValue, out read);
+            OperationInput.Read(new ObjectReader(item), place, longestValue, out read);
         ImmutableArray<OperationInput> thens = [];
         ImmutableArray<OperationInput> elses = [];
         fault = ReadList<ConditionInput>(transaction.PlaceOf("if"), conditions, ConditionInput.Read, out var ifs)
@@ -46,6 +46,13 @@ internal sealed record TransactionInput(
 
     /// <summary>Whether it changes nothing, whatever its conditions come to.</summary>
     public bool OnlyReads => Then.All(operation => operation.IsRead) && Else.All(operation => operation.IsRead);
+
+    /// <summary>The keys that it may read or write, whatever its conditions come to.</summary>
+    public IEnumerable<TouchedKeys> Touches() => If.Select(condition => TouchedKeys.Row(condition.Table, condition.Key, writes: false))
+        .Concat(Then.Concat(Else).SelectMany(operation => operation.Stated.Touches()));
+
+    /// <summary>The existing leases that it may put rows on.</summary>
+    public IEnumerable<long> Leases() => Then.Concat(Else).Select(operation => operation.Lease.Id).Where(id => id > 0);
 
     /// <summary>The tables that it names, each once.</summary>
     public IEnumerable<(string Table, string Place)> Tables() => If.Select(condition => (condition.Table, condition.Place))
@@ -135,8 +142,8 @@ internal sealed record TransactionInput(
                 $"makes the operations more than {Transaction.MaximumOperations}, those of both branches together");
         }
 
-        var times = Then.Concat(Else).Where(operation => operation.TtlMs > 0).ToList();
-        var other = times.Find(operation => operation.TtlMs != times[0].TtlMs);
+        var times = Then.Concat(Else).Where(operation => operation.Lease.TtlMs > 0).ToList();
+        var other = times.Find(operation => operation.Lease.TtlMs != times[0].Lease.TtlMs);
         return other is null ? null : new Fault($"{other.Place}.ttl", "is not that of the puts before: a transaction makes one lease");
     }
 

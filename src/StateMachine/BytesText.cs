@@ -2,10 +2,10 @@ using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 
-namespace RaftCluster.Node.LogTool;
+namespace RaftCluster.StateMachine;
 
 /// <summary>Keys and names, which are text more often than not.</summary>
-internal static class BytesText
+public static class BytesText
 {
     private static readonly UTF8Encoding _strict = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
 

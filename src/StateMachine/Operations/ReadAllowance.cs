@@ -1,4 +1,6 @@
-namespace RaftCluster.StateMachine.Transactions;
+using RaftCluster.StateMachine.Transactions;
+
+namespace RaftCluster.StateMachine;
 
 /// <summary>What the reads of one transaction may answer with, and how many rows they may go through, together.</summary>
 internal sealed class ReadAllowance

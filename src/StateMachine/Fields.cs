@@ -1,0 +1,119 @@
+using System.Text;
+
+namespace RaftCluster.StateMachine;
+
+/// <summary>The fields that operations, conditions and results share, each within its limits.</summary>
+internal static class Fields
+{
+    private const string NameLimit = "a lock's name is within its limits";
+
+    public static void WriteTable(this ByteWriter writer, string table)
+    {
+        Invariant.Holds(table.Length >= 1, "a table has a name");
+        writer.TinyText(table, EntryCodec.MaximumTableLength, "a table's name is within its limits");
+    }
+
+    public static string ReadTable(this scoped ref SpanReader reader) => Encoding.UTF8.GetString(reader.ReadTableBytes());
+
+    public static ReadOnlySpan<byte> ReadTableBytes(this scoped ref SpanReader reader)
+    {
+        var table = reader.Utf8Slice(reader.U8("table length"), "table");
+        reader.Require(table.Length is >= 1 and <= EntryCodec.MaximumTableLength, "table is beyond its limits");
+        return table;
+    }
+
+    public static void WriteKey(this ByteWriter writer, ReadOnlySpan<byte> key, int least = 1)
+    {
+        Invariant.Holds(key.Length >= least, "a key is within its limits");
+        Invariant.Holds(key.Length <= LongestOf(least), "a key is within its limits");
+        writer.Key(key);
+    }
+
+    public static byte[] ReadKey(this scoped ref SpanReader reader, int least = 1)
+    {
+        var key = reader.Key("key");
+        reader.Require(key.Length >= least && key.Length <= LongestOf(least), "key is beyond its limits");
+        return key.ToArray();
+    }
+
+    public static void WriteColumn(this ByteWriter writer, string column) =>
+        writer.Text(column, EntryCodec.MaximumColumnLength, "a column's name is within its limit");
+
+    public static string ReadColumn(this scoped ref SpanReader reader) => reader.Text(EntryCodec.MaximumColumnLength, "column");
+
+    public static void WriteFlags(this ByteWriter writer, bool first, bool second = false, bool third = false) =>
+        writer.U8((byte)((first ? 1 : 0) | (second ? 2 : 0) | (third ? 4 : 0)));
+
+    public static byte ReadFlags(this scoped ref SpanReader reader, int known)
+    {
+        var flags = reader.U8("flags");
+        reader.Require(flags >> known == 0, "flags are unknown");
+        return flags;
+    }
+
+    public static void WriteTtl(this ByteWriter writer, long ttlMs)
+    {
+        Invariant.Holds(ttlMs >= 1, "a lease lasts");
+        writer.I64(ttlMs);
+    }
+
+    public static long ReadTtl(this scoped ref SpanReader reader)
+    {
+        var ttl = reader.I64("lease time");
+        reader.Require(ttl >= 1, "lease time is below 1");
+        return ttl;
+    }
+
+    public static void WriteLockName(this ByteWriter writer, string name)
+    {
+        Invariant.Holds(name.Length >= 1, NameLimit);
+        writer.Text(name, EntryCodec.MaximumKeyLength, NameLimit);
+    }
+
+    public static string ReadLockName(this scoped ref SpanReader reader)
+    {
+        var name = reader.Text(EntryCodec.MaximumKeyLength, "lock name");
+        reader.Require(name.Length >= 1, "lock name is empty");
+        return name;
+    }
+
+    public static void WriteOwner(this ByteWriter writer, string owner) =>
+        writer.Text(owner, EntryCodec.MaximumOwnerLength, "an owner is within its limit");
+
+    public static string ReadOwner(this scoped ref SpanReader reader) => reader.Text(EntryCodec.MaximumOwnerLength, "owner");
+
+    public static void WriteRow(this ByteWriter writer, Row row)
+    {
+        writer.WriteKey(row.Key.Span);
+        writer.TinyText(row.ContentType, EntryCodec.MaximumContentTypeLength, "a content type is within its limit");
+        writer.WriteNumbers(row.Revision, row.Created, row.Version, row.Lease);
+        writer.LongBytes(row.Value.Span);
+    }
+
+    public static Row ReadRow(this scoped ref SpanReader reader)
+    {
+        var key = reader.ReadKey();
+        var contentType = reader.Utf8Slice(reader.U8("content type length"), "content type");
+        var (revision, created) = (reader.I64("revision"), reader.I64("created"));
+        var (version, lease) = (reader.I64("version"), reader.I64("lease"));
+        return new Row(
+            key,
+            reader.LongBytes("value"),
+            contentType.IsEmpty ? null : Encoding.UTF8.GetString(contentType),
+            revision,
+            created,
+            version,
+            lease);
+    }
+
+    public static void WriteNumbers(this ByteWriter writer, params ReadOnlySpan<long> numbers)
+    {
+        foreach (var number in numbers)
+        {
+            writer.I64(number);
+        }
+    }
+
+    /// <summary>What may be empty is a bound, and may be the first one behind the longest key.</summary>
+    private static int LongestOf(int least) => least == 0 ? EntryCodec.LongestBound : EntryCodec.LongestKey;
+}

@@ -1,0 +1,222 @@
+using System.Collections.Immutable;
+using System.Text;
+using System.Text.Json;
+using RaftCluster.StateMachine.Leases;
+using RaftCluster.StateMachine.Locks;
+
+namespace RaftCluster.StateMachine;
+
+public abstract partial record Operation
+{
+    /// <summary>Takes a lock, or a place in its queue.</summary>
+    /// <param name="Name">The lock's name: 1 to 1,024 bytes of UTF-8.</param>
+    /// <param name="Owner">Who asks; who asks again has what they have.</param>
+    /// <param name="TtlMs">How long the lock's lease lasts without a keep-alive, in milliseconds; at least 1.</param>
+    /// <param name="Queue">Whether to wait when another holds it.</param>
+    /// <param name="Guards">The keys that only its holder may write from now on; default leaves them as they are.</param>
+    public sealed record AcquireLock(string Name, string Owner, long TtlMs, bool Queue, ImmutableArray<Guard> Guards)
+        : Operation(SystemTables.Locks)
+    {
+        internal override OperationKind Kind => OperationKind.AcquireLock;
+
+        internal override string Label => "acquire-lock";
+
+        internal override byte Format => EntryCodec.FormatOfTransactions;
+
+        internal override bool Grows => true;
+
+        /// <inheritdoc/>
+        public override TouchedKeys[] Touches() => [];
+
+        internal static AcquireLock Read(scoped ref SpanReader reader)
+        {
+            var flags = reader.ReadFlags(2);
+            return new AcquireLock(
+                reader.ReadLockName(),
+                reader.ReadOwner(),
+                reader.ReadTtl(),
+                (flags & 1) != 0,
+                (flags & 2) != 0 ? ReadGuards(ref reader) : default);
+        }
+
+        internal override void Write(ByteWriter writer)
+        {
+            writer.WriteFlags(Queue, !Guards.IsDefault);
+            writer.WriteLockName(Name);
+            writer.WriteOwner(Owner);
+            writer.WriteTtl(TtlMs);
+            WriteGuards(writer, Guards);
+        }
+
+        internal override OperationResult? Evaluate(in OperationContext context)
+        {
+            var rows = context.Rows;
+            var (key, row) = (Encoding.UTF8.GetBytes(Name), LockRules.Read(rows, Name));
+            var guards = Guards.IsDefault ? [] : Guards;
+            if (row.Waiters.Aggregate(LockRules.Union(row.Guards, guards), (all, waiter) => waiter.Guards.IsEmpty ? all : LockRules.Union(all, waiter.Guards)).Length > LockRow.MaximumGuards)
+            {
+                return context.Fail(FailureKind.OutOfRange, $"the lock would guard more than {LockRow.MaximumGuards} prefixes");
+            }
+
+            if (row.Holder is not { } holder)
+            {
+                holder = new LockHolder(Owner, MakeLease(rows, key), rows.Time);
+                LockRules.Save(rows, key, row with { Guards = LockRules.Union(row.Guards, guards), Fence = rows.Revision, Holder = holder });
+                return new OperationResult.LockHeld(rows.Revision, holder.Lease, holder.Since);
+            }
+
+            if (holder.Owner == Owner)
+            {
+                SaveIfOther(rows, key, row, row with { Guards = LockRules.Union(row.Guards, guards) });
+                return new OperationResult.LockHeld(row.Fence, holder.Lease, holder.Since);
+            }
+
+            if (LockRules.PlaceOf(row, Owner) is { } place)
+            {
+                return Queued(row, holder, place);
+            }
+
+            if (!Queue || row.Waiters.Length >= LockRow.MaximumWaiters)
+            {
+                return new OperationResult.LockTaken(holder.Owner, row.Fence, holder.Since);
+            }
+
+            var waiter = new LockWaiter(Owner, MakeLease(rows, key), rows.Time, guards);
+            row = row with { Waiters = row.Waiters.Add(waiter) };
+            if (LockRules.Save(rows, key, row) > LockRow.MaximumLength)
+            {
+                rows.Fail(FailureKind.OutOfRange, "those who wait for the lock ask for too many guards");
+            }
+
+            return Queued(row, holder, row.Waiters.Length - 1);
+        }
+
+        private protected override string Details() =>
+            $"{BytesText.Show(Name)} for {BytesText.Show(Owner)}{(Queue ? " or wait" : "")}";
+
+        private protected override void WriteDetails(Utf8JsonWriter json)
+        {
+            json.WriteString("lock", Name);
+            json.WriteString("owner", Owner);
+            json.WriteNumber("ttlMs", TtlMs);
+            json.WriteBoolean("queue", Queue);
+            if (Guards.IsDefault)
+            {
+                return;
+            }
+
+            json.WriteStartArray("guard");
+            foreach (var (table, prefix) in Guards)
+            {
+                json.WriteStartObject();
+                json.WriteString("table", table);
+                json.WriteString("prefix", prefix);
+                json.WriteEndObject();
+            }
+
+            json.WriteEndArray();
+        }
+
+        private long MakeLease(ITransactionRows rows, ReadOnlySpan<byte> key)
+        {
+            var lease = LeaseRules.Make(rows, TtlMs, Owner);
+            rows.Attach(lease, SystemTables.Locks, key);
+            return lease;
+        }
+
+        private static void SaveIfOther(ITransactionRows rows, ReadOnlySpan<byte> key, LockRow before, LockRow after)
+        {
+            if (!before.Guards.SequenceEqual(after.Guards))
+            {
+                LockRules.Save(rows, key, after);
+            }
+        }
+
+        private static OperationResult.LockQueued Queued(LockRow row, LockHolder holder, int place) =>
+            new(place + 1, row.Waiters[place].Lease, holder.Owner, row.Fence, holder.Since);
+
+        private static void WriteGuards(ByteWriter writer, ImmutableArray<Guard> guards)
+        {
+            if (guards.IsDefault)
+            {
+                return;
+            }
+
+            writer.U16(guards.Length, "a lock's guards are within their limit");
+            foreach (var guard in guards)
+            {
+                writer.WriteTable(guard.Table);
+                writer.Text(guard.Prefix, EntryCodec.MaximumKeyLength, "a guard's prefix is within a key's limit");
+            }
+        }
+
+        private static ImmutableArray<Guard> ReadGuards(scoped ref SpanReader reader)
+        {
+            var count = reader.U16("guard count");
+            var guards = ImmutableArray.CreateBuilder<Guard>();
+            for (var i = 0; i < count; i++)
+            {
+                guards.Add(new Guard(reader.ReadTable(), reader.Text(EntryCodec.MaximumKeyLength, "prefix")));
+            }
+
+            return guards.ToImmutable();
+        }
+    }
+}
+
+public abstract partial record OperationResult
+{
+    /// <summary>The caller holds the lock, from now on or already.</summary>
+    /// <param name="Fence">The number that tells this holding from all others.</param>
+    /// <param name="Lease">The lease that ends it.</param>
+    /// <param name="SinceMicros">Since when, in microseconds since 1970 (UTC).</param>
+    public sealed record LockHeld(long Fence, long Lease, long SinceMicros) : OperationResult
+    {
+        internal static LockHeld Read(scoped ref SpanReader reader) =>
+            new(reader.I64("fence"), reader.I64("lease"), reader.I64("since"));
+
+        internal override void Write(ByteWriter writer)
+        {
+            writer.U8((byte)ResultKind.LockHeld);
+            writer.WriteNumbers(Fence, Lease, SinceMicros);
+        }
+    }
+
+    /// <summary>The caller waits for the lock.</summary>
+    /// <param name="Position">How many are served before: 1 for nobody but the holder.</param>
+    /// <param name="Lease">The lease that ends the waiting.</param>
+    /// <param name="Holder">Who holds it.</param>
+    /// <param name="Fence">The holder's fence.</param>
+    /// <param name="SinceMicros">Since when it is held, in microseconds since 1970 (UTC).</param>
+    public sealed record LockQueued(int Position, long Lease, string Holder, long Fence, long SinceMicros) : OperationResult
+    {
+        internal static LockQueued Read(scoped ref SpanReader reader) =>
+            new((int)reader.U32("position"), reader.I64("lease"), reader.ReadOwner(), reader.I64("fence"), reader.I64("since"));
+
+        internal override void Write(ByteWriter writer)
+        {
+            writer.U8((byte)ResultKind.LockQueued);
+            writer.U32((uint)Position);
+            writer.I64(Lease);
+            writer.WriteOwner(Holder);
+            writer.WriteNumbers(Fence, SinceMicros);
+        }
+    }
+
+    /// <summary>Another holds the lock.</summary>
+    /// <param name="Holder">Who.</param>
+    /// <param name="Fence">The holder's fence.</param>
+    /// <param name="SinceMicros">Since when, in microseconds since 1970 (UTC).</param>
+    public sealed record LockTaken(string Holder, long Fence, long SinceMicros) : OperationResult
+    {
+        internal static LockTaken Read(scoped ref SpanReader reader) =>
+            new(reader.ReadOwner(), reader.I64("fence"), reader.I64("since"));
+
+        internal override void Write(ByteWriter writer)
+        {
+            writer.U8((byte)ResultKind.LockTaken);
+            writer.WriteOwner(Holder);
+            writer.WriteNumbers(Fence, SinceMicros);
+        }
+    }
+}

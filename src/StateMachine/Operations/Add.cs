@@ -1,0 +1,175 @@
+using System.Buffers;
+using System.Text.Json;
+using RaftCluster.StateMachine.Json;
+using RaftCluster.StateMachine.Transactions;
+
+namespace RaftCluster.StateMachine;
+
+public abstract partial record Operation
+{
+    /// <summary>
+    /// Adds to a decimal number, exactly: a row's whole value, or a member of its JSON object. A row or member that is
+    /// missing, or null, counts as 0. The row stays with its lease.
+    /// </summary>
+    /// <param name="Table">The table's name.</param>
+    /// <param name="Key">1 to 1,572,864 bytes.</param>
+    /// <param name="Column">The member's name; null for the whole value.</param>
+    /// <param name="Amount">A number as JSON writes it.</param>
+    /// <param name="MustExist">Without a row it fails, instead of making one of this member alone.</param>
+    /// <param name="Missing">What a member counts as that a row lacks, as JSON writes numbers; empty for 0.</param>
+    public sealed record Add(
+        string Table,
+        ReadOnlyMemory<byte> Key,
+        string? Column,
+        ReadOnlyMemory<byte> Amount,
+        bool MustExist = false,
+        ReadOnlyMemory<byte> Missing = default) : Operation(Table)
+    {
+        private static readonly byte[] NoObject = "{}"u8.ToArray();
+
+        internal override OperationKind Kind => OperationKind.Add;
+
+        internal override string Label => "add";
+
+        internal override byte Format => FormatOf(Key);
+
+        internal override bool Grows => true;
+
+        /// <inheritdoc/>
+        public override TouchedKeys[] Touches() => [TouchedKeys.Row(Table, Key, writes: true)];
+
+        internal static Add Read(scoped ref SpanReader reader)
+        {
+            var flags = reader.ReadFlags(3);
+            return new Add(
+                reader.ReadTable(),
+                reader.ReadKey(),
+                (flags & 1) == 0 ? null : reader.ReadColumn(),
+                reader.Slice(reader.U16("amount length"), "amount").ToArray(),
+                MustExist: (flags & 2) != 0,
+                (flags & 4) == 0 ? default : reader.Slice(reader.U16("missing length"), "what is missing").ToArray());
+        }
+
+        internal override void Write(ByteWriter writer)
+        {
+            writer.WriteFlags(Column is not null, MustExist, !Missing.IsEmpty);
+            writer.WriteTable(Table);
+            writer.WriteKey(Key.Span);
+            if (Column is not null)
+            {
+                writer.WriteColumn(Column);
+            }
+
+            writer.ShortBytes(Amount.Span, ushort.MaxValue, "an amount is within its limit");
+            if (!Missing.IsEmpty)
+            {
+                writer.ShortBytes(Missing.Span, ushort.MaxValue, "what is missing is within its limit");
+            }
+        }
+
+        internal override OperationResult? Evaluate(in OperationContext context)
+        {
+            var row = context.Rows.Find(Table, Key.Span);
+            return row is null && MustExist ? context.Fail(FailureKind.RowAbsent, "there is no row of this key")
+                : Column is { } column ? AddToColumn(context.Rows, row, column)
+                : AddToValue(context.Rows, row);
+        }
+
+        private protected override string Details() =>
+            $"{ShowRow(Key)}{(Column is null ? "" : " " + BytesText.Show(Column))} {BytesText.Show(Amount.Span)}";
+
+        private protected override void WriteDetails(Utf8JsonWriter json)
+        {
+            WriteRow(json, Key);
+            if (Column is { } column)
+            {
+                json.WriteString("column", column);
+            }
+
+            BytesText.Write(json, "amount", Amount.Span);
+        }
+
+        private OperationResult.Added? AddToValue(Overlay rows, Row? row)
+        {
+            if (Sum(rows, row is null ? "0"u8 : row.Value.Span, "the row's value is no number") is not { } sum)
+            {
+                return null;
+            }
+
+            var contentType = row is null ? "text/plain" : row.ContentType;
+            return new OperationResult.Added(sum, rows.Put(Table, Key.Span, contentType, sum, row?.Lease ?? 0));
+        }
+
+        private OperationResult.Added? AddToColumn(Overlay rows, Row? row, string column)
+        {
+            using var json = JsonText.TryParse(row?.Value ?? NoObject);
+            if (json?.RootElement.ValueKind != JsonValueKind.Object)
+            {
+                rows.Fail(FailureKind.NotAnObject, "the row's value is no JSON object");
+                return null;
+            }
+
+            var isThere = json.RootElement.TryGetProperty(column, out var member);
+            var number = isThere && member.ValueKind != JsonValueKind.Null
+                ? System.Runtime.InteropServices.JsonMarshal.GetRawUtf8Value(member)
+                : isThere || row is null || Missing.IsEmpty ? "0"u8
+                : Missing.Span;
+            if (Sum(rows, number, $"column {column} is no number") is not { } sum)
+            {
+                return null;
+            }
+
+            var patch = new ArrayBufferWriter<byte>();
+            patch.Write("{"u8);
+            JsonText.WriteString(patch, column);
+            patch.Write(":"u8);
+            patch.Write(sum);
+            patch.Write("}"u8);
+            row ??= new Row(Key, NoObject, SystemTables.ContentType, 0, 0, 0);
+            return Patch.Merge(rows, Table, row, patch.WrittenMemory, keepNulls: false) is { } version
+                ? new OperationResult.Added(sum, version)
+                : null;
+        }
+
+        private byte[]? Sum(Overlay rows, ReadOnlySpan<byte> number, string otherwise)
+        {
+            if (!DecimalText.TryParse(Amount.Span, out var added))
+            {
+                rows.Fail(FailureKind.NotANumber, "the amount is no number");
+            }
+            else if (!DecimalText.TryParse(number, out var before))
+            {
+                rows.Fail(FailureKind.NotANumber, otherwise);
+            }
+            else if (before.TryAdd(added, out var sum))
+            {
+                return sum;
+            }
+            else
+            {
+                rows.Fail(FailureKind.OutOfRange, "a number has more than 1,000 digits before or after the point");
+            }
+
+            return null;
+        }
+    }
+}
+
+public abstract partial record OperationResult
+{
+    /// <summary>Something was added to a number.</summary>
+    /// <param name="Value">The number it is now, in decimal digits without an exponent.</param>
+    /// <param name="Version">The row's version afterwards.</param>
+    public sealed record Added(ReadOnlyMemory<byte> Value, long Version) : OperationResult
+    {
+        internal static Added Read(scoped ref SpanReader reader) =>
+            new(reader.Slice(reader.U16("value length"), "value").ToArray(), reader.I64("version"));
+
+        internal override void Write(ByteWriter writer)
+        {
+            writer.U8((byte)ResultKind.Added);
+            writer.ShortBytes(Value.Span, ushort.MaxValue, "a sum is within its limit");
+            writer.I64(Version);
+        }
+    }
+}

@@ -1,0 +1,179 @@
+using System.Collections.Immutable;
+using RaftCluster.StateMachine.Json;
+
+namespace RaftCluster.StateMachine;
+
+/// <summary>Conditions and two branches, as a transaction and a nested one hold them; docs/formats/entry.md lists the bytes.</summary>
+internal static class ChoiceCodec
+{
+    private const byte OfRange = 0x80;
+
+    public static void Write(
+        ByteWriter writer, ImmutableArray<Condition> conditions, ImmutableArray<Operation> then, ImmutableArray<Operation> otherwise)
+    {
+        writer.U16(conditions.Length, "conditions");
+        foreach (var condition in conditions)
+        {
+            Write(writer, condition);
+        }
+
+        WriteBranch(writer, then);
+        WriteBranch(writer, otherwise);
+    }
+
+    public static Operation.Choose Read(scoped ref SpanReader reader)
+    {
+        var count = reader.U16("condition count");
+        reader.Require(count <= Transaction.MaximumOperations, "there are more conditions than the limit");
+        var conditions = ImmutableArray.CreateBuilder<Condition>(count);
+        for (var i = 0; i < count; i++)
+        {
+            conditions.Add(ReadCondition(ref reader));
+        }
+
+        return new Operation.Choose(conditions.MoveToImmutable(), ReadBranch(ref reader), ReadBranch(ref reader));
+    }
+
+    private static void WriteBranch(ByteWriter writer, ImmutableArray<Operation> branch)
+    {
+        Invariant.Holds(branch.Length <= Transaction.MaximumOperations, "a transaction's operations are within their limit");
+        CheckLeases(branch);
+        Invariant.Holds(branch is [_] || !branch.Any(static operation => operation is Operation.Compact { Raises: true }), "who raises the revision does nothing else");
+        writer.U16(branch.Length, "operations");
+        foreach (var operation in branch)
+        {
+            OperationCodec.Write(writer, operation);
+        }
+    }
+
+    // A lease's id is the transaction's revision, so there can't be two.
+    private static void CheckLeases(ImmutableArray<Operation> branch)
+    {
+        var (makers, ttl) = (0, 0L);
+        foreach (var operation in branch)
+        {
+            if (operation is Operation.Put { Lease.TtlMs: > 0 } put)
+            {
+                makers += ttl == 0 ? 1 : 0;
+                ttl = ttl == 0 ? put.Lease.TtlMs : ttl;
+                Invariant.Holds(ttl == put.Lease.TtlMs, "all new leases of a transaction are one");
+            }
+            else if (operation is Operation.GrantLease or Operation.AcquireLock)
+            {
+                makers++;
+            }
+        }
+
+        Invariant.Holds(makers <= 1, "a transaction makes at most one lease");
+    }
+
+    private static ImmutableArray<Operation> ReadBranch(scoped ref SpanReader reader)
+    {
+        var count = reader.U16("operation count");
+        reader.Require(count <= Transaction.MaximumOperations, "there are more operations than the limit");
+        var branch = ImmutableArray.CreateBuilder<Operation>(count);
+        for (var i = 0; i < count; i++)
+        {
+            branch.Add(OperationCodec.Read(ref reader));
+        }
+
+        return branch.MoveToImmutable();
+    }
+
+    private static void Write(ByteWriter writer, Condition condition)
+    {
+        Invariant.Holds(
+            condition.Comparison is >= Comparison.Equal and <= Comparison.GreaterOrEqual, "a condition's comparison is known");
+        writer.U8((byte)((byte)condition.Subject | (condition.End is null ? 0 : OfRange)));
+        writer.U8((byte)condition.Comparison);
+        writer.WriteTable(condition.Table);
+        writer.WriteKey(condition.Key.Span);
+        if (condition.End is { } end)
+        {
+            writer.WriteKey(end.Span, least: 0);
+        }
+
+        switch (condition.Subject)
+        {
+            case ConditionSubject.Revision or ConditionSubject.Version or ConditionSubject.Created or ConditionSubject.Exists or ConditionSubject.Lease:
+                writer.I64(condition.Number);
+                break;
+            case ConditionSubject.Value:
+                writer.LongBytes(condition.Operand.Span);
+                break;
+            case ConditionSubject.Amount:
+                Invariant.Holds(DecimalText.TryParse(condition.Operand.Span, out _), "an amount is a number");
+                writer.LongBytes(condition.Operand.Span);
+                break;
+            case ConditionSubject.Column or ConditionSubject.ColumnOr:
+                Invariant.Holds(condition.Column is not null, "a condition on a column names it");
+                writer.WriteColumn(condition.Column);
+                writer.LongBytes(condition.Operand.Span);
+                if (condition.Subject == ConditionSubject.ColumnOr)
+                {
+                    Invariant.Holds(!condition.Missing.IsEmpty, "what a missing column counts as is stated");
+                    writer.LongBytes(condition.Missing.Span);
+                }
+
+                break;
+            case ConditionSubject.RevisionIn:
+                var revisions = condition.Operand.Span;
+                Invariant.Holds(
+                    revisions.Length % 8 == 0 && revisions.Length / 8 <= EntryCodec.MaximumRevisions,
+                    "a condition names no more revisions than its limit");
+                Invariant.Holds(condition.Comparison <= Comparison.NotEqual, "several revisions have no order");
+                writer.U8((byte)(revisions.Length / 8));
+                writer.Bytes(revisions);
+                break;
+            default:
+                throw new InvariantException($"unknown subject {condition.Subject}");
+        }
+    }
+
+    private static Condition ReadCondition(scoped ref SpanReader reader)
+    {
+        var kind = reader.U8("subject");
+        var comparison = (Comparison)reader.U8("comparison");
+        reader.Require(comparison is >= Comparison.Equal and <= Comparison.GreaterOrEqual, "comparison is unknown");
+        var table = reader.ReadTable();
+        var key = reader.ReadKey();
+        if ((kind & OfRange) == 0)
+        {
+            return ReadCondition(ref reader, (ConditionSubject)kind, comparison, table, key);
+        }
+
+        var end = reader.ReadKey(least: 0);
+        return ReadCondition(ref reader, (ConditionSubject)(kind & ~OfRange), comparison, table, key) with { End = end };
+    }
+
+    private static Condition ReadCondition(
+        scoped ref SpanReader reader, ConditionSubject subject, Comparison comparison, string table, byte[] key)
+    {
+        switch (subject)
+        {
+            case ConditionSubject.Revision or ConditionSubject.Version or ConditionSubject.Created or ConditionSubject.Exists or ConditionSubject.Lease:
+                return Condition.OnNumber(table, key, subject, comparison, reader.I64("number"));
+            case ConditionSubject.Value:
+                return Condition.OnValue(table, key, comparison, reader.LongBytes("operand"));
+            case ConditionSubject.Amount:
+                var amount = reader.LongBytes("amount");
+                reader.Require(DecimalText.TryParse(amount, out _), "an amount is no number");
+                return Condition.OnAmount(table, key, comparison, amount);
+            case ConditionSubject.Column:
+                var column = reader.ReadColumn();
+                return Condition.OnColumn(table, key, column, comparison, reader.LongBytes("operand"));
+            case ConditionSubject.ColumnOr:
+                var named = reader.ReadColumn();
+                var (operand, missing) = (reader.LongBytes("operand"), reader.LongBytes("what is missing"));
+                reader.Require(missing.Length > 0, "what a missing column counts as is empty");
+                return Condition.OnColumn(table, key, named, comparison, operand, missing);
+            case ConditionSubject.RevisionIn:
+                reader.Require(comparison <= Comparison.NotEqual, "several revisions have no order");
+                var revisions = reader.Slice(8u * reader.U8("revision count"), "revisions").ToArray();
+                return new Condition(table, key, subject, comparison, revisions, 0, null);
+            default:
+                reader.Require(false, "subject is unknown");
+                return null!;
+        }
+    }
+}

@@ -1,0 +1,72 @@
+using System.Text.Json;
+
+namespace RaftCluster.StateMachine;
+
+public abstract partial record Operation
+{
+    /// <summary>Drops history: what is older than a revision can no longer be read, and goes in time. Never current rows.</summary>
+    /// <param name="Revision">The oldest revision that stays readable, at least 1; the newest one at most counts.</param>
+    /// <param name="Raises">
+    /// A revision that has not happened happens now, without a change, and those in between never do. Such an operation is its
+    /// transaction's only one, and takes a later entry format.
+    /// </param>
+    public sealed record Compact(long Revision, bool Raises = false) : Operation(SystemTables.Tables)
+    {
+        /// <summary>The highest revision that one may be raised to: programs that keep numbers as JavaScript does can still tell it from the next.</summary>
+        public const long HighestRaise = 1L << 52;
+
+        internal override OperationKind Kind => Raises ? OperationKind.Raise : OperationKind.Compact;
+
+        internal override string Label => "compact";
+
+        internal override byte Format => Raises ? EntryCodec.FormatOfChoices : EntryCodec.FormatOfTransactions;
+
+        internal override bool Grows => false;
+
+        /// <inheritdoc/>
+        public override TouchedKeys[] Touches() => [];
+
+        internal static Compact Read(scoped ref SpanReader reader, bool raises)
+        {
+            var kept = reader.I64("oldest revision");
+            reader.Require(kept >= 1, "oldest revision is below 1");
+            return new Compact(kept, raises);
+        }
+
+        internal override void Write(ByteWriter writer)
+        {
+            Invariant.Holds(Revision >= 1, "a revision that stays begins at 1");
+            writer.I64(Revision);
+        }
+
+        internal override OperationResult? Evaluate(in OperationContext context) =>
+            new OperationResult.Compacted(Raises ? context.Rows.Raise(Revision) : context.Rows.Compact(Revision));
+
+        private protected override string Details() => $"below {Revision}{(Raises ? ", which happens now" : "")}";
+
+        private protected override void WriteDetails(Utf8JsonWriter json)
+        {
+            json.WriteNumber("revision", Revision);
+            if (Raises)
+            {
+                json.WriteBoolean("raise", true);
+            }
+        }
+    }
+}
+
+public abstract partial record OperationResult
+{
+    /// <summary>What <see cref="Operation.Compact"/> did.</summary>
+    /// <param name="Floor">The oldest revision that can be read from now on.</param>
+    public sealed record Compacted(long Floor) : OperationResult
+    {
+        internal static Compacted Read(scoped ref SpanReader reader) => new(reader.I64("oldest revision"));
+
+        internal override void Write(ByteWriter writer)
+        {
+            writer.U8((byte)ResultKind.Compacted);
+            writer.I64(Floor);
+        }
+    }
+}

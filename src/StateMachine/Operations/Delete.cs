@@ -1,0 +1,54 @@
+using System.Text.Json;
+
+namespace RaftCluster.StateMachine;
+
+public abstract partial record Operation
+{
+    /// <summary>Removes a row, if there is one.</summary>
+    /// <param name="Table">The table's name.</param>
+    /// <param name="Key">1 to 1,572,864 bytes.</param>
+    public sealed record Delete(string Table, ReadOnlyMemory<byte> Key) : Operation(Table)
+    {
+        internal override OperationKind Kind => OperationKind.Delete;
+
+        internal override string Label => "delete";
+
+        internal override byte Format => FormatOf(Key);
+
+        internal override bool Grows => false;
+
+        /// <inheritdoc/>
+        public override TouchedKeys[] Touches() => [TouchedKeys.Row(Table, Key, writes: true)];
+
+        internal static Delete Read(scoped ref SpanReader reader) => new(reader.ReadTable(), reader.ReadKey());
+
+        internal override void Write(ByteWriter writer)
+        {
+            writer.WriteTable(Table);
+            writer.WriteKey(Key.Span);
+        }
+
+        internal override OperationResult? Evaluate(in OperationContext context) =>
+            new OperationResult.Deleted(context.Rows.Delete(Table, Key.Span));
+
+        private protected override string Details() => ShowRow(Key);
+
+        private protected override void WriteDetails(Utf8JsonWriter json) => WriteRow(json, Key);
+    }
+}
+
+public abstract partial record OperationResult
+{
+    /// <summary>A row was removed, if there was one.</summary>
+    /// <param name="Existed">Whether there was.</param>
+    public sealed record Deleted(bool Existed) : OperationResult
+    {
+        internal static Deleted Read(scoped ref SpanReader reader) => new(reader.Flag("existed"));
+
+        internal override void Write(ByteWriter writer)
+        {
+            writer.U8((byte)ResultKind.Deleted);
+            writer.Flag(Existed);
+        }
+    }
+}

@@ -1,0 +1,81 @@
+using System.Text.Json;
+
+namespace RaftCluster.StateMachine;
+
+public abstract partial record Operation
+{
+    /// <summary>Removes every row of [<paramref name="Start"/>, <paramref name="End"/>).</summary>
+    /// <param name="Table">The table's name.</param>
+    /// <param name="Start">The first key that is removed; empty for the first of the table.</param>
+    /// <param name="End">The first key that is kept; empty for no bound.</param>
+    public sealed record DeleteRange(string Table, ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte> End) : Operation(Table)
+    {
+        internal override OperationKind Kind => OperationKind.DeleteRange;
+
+        internal override string Label => "delete-range";
+
+        internal override byte Format => Math.Max(FormatOf(Start), FormatOf(End));
+
+        internal override bool Grows => false;
+
+        /// <inheritdoc/>
+        public override TouchedKeys[] Touches() => [TouchedKeys.Rows(Table, new KeyRange(Start, End), writes: true)];
+
+        internal static DeleteRange Read(scoped ref SpanReader reader) =>
+            new(reader.ReadTable(), reader.ReadKey(least: 0), reader.ReadKey(least: 0));
+
+        internal override void Write(ByteWriter writer)
+        {
+            writer.WriteTable(Table);
+            writer.WriteKey(Start.Span, least: 0);
+            writer.WriteKey(End.Span, least: 0);
+        }
+
+        internal override OperationResult? Evaluate(in OperationContext context)
+        {
+            var rows = context.Rows;
+            var keys = new List<ReadOnlyMemory<byte>>();
+            foreach (var row in rows.Walk(Table, new KeyRange(Start, End), withValues: false))
+            {
+                if (!context.Allowance.Walk(null))
+                {
+                    return context.FailIfOverspent(null);
+                }
+
+                keys.Add(row.Key);
+            }
+
+            foreach (var key in keys)
+            {
+                rows.Delete(Table, key.Span);
+            }
+
+            return new OperationResult.RangeDeleted(keys.Count);
+        }
+
+        private protected override string Details() => ShowRange(Start, End);
+
+        private protected override void WriteDetails(Utf8JsonWriter json)
+        {
+            json.WriteString("table", Table);
+            BytesText.Write(json, "start", Start.Span);
+            BytesText.Write(json, "end", End.Span);
+        }
+    }
+}
+
+public abstract partial record OperationResult
+{
+    /// <summary>The rows of a range were removed.</summary>
+    /// <param name="Count">How many.</param>
+    public sealed record RangeDeleted(long Count) : OperationResult
+    {
+        internal static RangeDeleted Read(scoped ref SpanReader reader) => new(reader.I64("count"));
+
+        internal override void Write(ByteWriter writer)
+        {
+            writer.U8((byte)ResultKind.RangeDeleted);
+            writer.I64(Count);
+        }
+    }
+}

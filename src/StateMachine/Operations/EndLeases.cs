@@ -1,0 +1,113 @@
+using System.Collections.Immutable;
+using System.Text.Json;
+using RaftCluster.StateMachine.Leases;
+
+namespace RaftCluster.StateMachine;
+
+public abstract partial record Operation
+{
+    /// <summary>Ends leases: what is attached to them goes, with all locks held and waited for.</summary>
+    /// <param name="Ids">The leases; those that are gone already are passed over.</param>
+    /// <param name="Term">
+    /// The term in which a leader found that they ran out: in an entry of another term nothing happens, for a leader that
+    /// was out of office meanwhile may have missed keep-alives. 0 when they are given up.
+    /// </param>
+    public sealed record EndLeases(ImmutableArray<long> Ids, long Term) : Operation(SystemTables.Leases)
+    {
+        /// <summary>
+        /// The revisions that made leases which ran out: another one of the same id that was made since then stays. Empty when each is the
+        /// id itself; otherwise it takes a later entry format.
+        /// </summary>
+        public ImmutableArray<long> Created { get; init; } = [];
+
+        internal override OperationKind Kind =>
+            Created.Length > 0 ? OperationKind.EndMadeLeases : OperationKind.EndLeases;
+
+        internal override string Label => "end-leases";
+
+        internal override byte Format =>
+            Created.Length > 0 ? EntryCodec.FormatOfChoices : EntryCodec.FormatOfTransactions;
+
+        internal override bool Grows => false;
+
+        /// <inheritdoc/>
+        public override TouchedKeys[] Touches() => [];
+
+        internal static EndLeases Read(scoped ref SpanReader reader, bool isMade)
+        {
+            var term = reader.I64("term");
+            reader.Require(term >= 0, "term is negative");
+            var length = checked(8u * Math.Min(reader.U32("lease count"), int.MaxValue / 8));
+            return new EndLeases(Numbers(reader.Slice(length, "lease ids")), term)
+            {
+                Created = isMade ? Numbers(reader.Slice(length, "revisions")) : [],
+            };
+        }
+
+        internal override void Write(ByteWriter writer)
+        {
+            Invariant.Holds(Term >= 0, "a term is none or one");
+            writer.I64(Term);
+            writer.U32((uint)Ids.Length);
+            Invariant.Holds(Created.IsEmpty || Created.Length == Ids.Length, "each lease that ends was made");
+            foreach (var number in Ids.AddRange(Created))
+            {
+                writer.I64(number);
+            }
+        }
+
+        internal override OperationResult? Evaluate(in OperationContext context)
+        {
+            var rows = context.Rows;
+            var (leases, gone) = Term == 0 ? LeaseRules.End(rows, Ids.AsSpan())
+                : Term == rows.Term ? LeaseRules.End(rows, [.. Ids.Where((id, at) => CreatedOf(rows, id) == (Created.IsEmpty ? id : Created[at]))])
+                : (0, 0);
+            return new OperationResult.LeasesEnded(leases, gone);
+        }
+
+        private protected override string Details() => string.Join(' ', Ids) + (Term > 0 ? $" in term {Term}" : "");
+
+        private protected override void WriteDetails(Utf8JsonWriter json)
+        {
+            json.WriteStartArray("leases");
+            foreach (var id in Ids)
+            {
+                json.WriteNumberValue(id);
+            }
+
+            json.WriteEndArray();
+            json.WriteNumber("term", Term);
+        }
+
+        /// <summary>The revision that made a lease; null when there is none.</summary>
+        private static long? CreatedOf(ITransactionRows rows, long id) => rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(id))?.Created;
+
+        private static ImmutableArray<long> Numbers(ReadOnlySpan<byte> bytes)
+        {
+            var builder = ImmutableArray.CreateBuilder<long>(bytes.Length / 8);
+            for (; !bytes.IsEmpty; bytes = bytes[8..])
+            {
+                builder.Add(System.Buffers.Binary.BinaryPrimitives.ReadInt64LittleEndian(bytes));
+            }
+
+            return builder.MoveToImmutable();
+        }
+    }
+}
+
+public abstract partial record OperationResult
+{
+    /// <summary>Leases were ended.</summary>
+    /// <param name="Leases">How many of those named were there.</param>
+    /// <param name="Rows">How many rows went with them.</param>
+    public sealed record LeasesEnded(long Leases, long Rows) : OperationResult
+    {
+        internal static LeasesEnded Read(scoped ref SpanReader reader) => new(reader.I64("leases"), reader.I64("rows"));
+
+        internal override void Write(ByteWriter writer)
+        {
+            writer.U8((byte)ResultKind.LeasesEnded);
+            writer.WriteNumbers(Leases, Rows);
+        }
+    }
+}

@@ -1,0 +1,138 @@
+using System.Collections.Immutable;
+using System.Globalization;
+using System.Text.Json;
+using RaftCluster.StateMachine.Leases;
+
+namespace RaftCluster.StateMachine;
+
+public abstract partial record Operation
+{
+    /// <summary>
+    /// Makes a lease. Its id is this transaction's revision, or another one when a client has chosen that number for a lease of its own.
+    /// </summary>
+    /// <param name="TtlMs">How long it lasts without a keep-alive, in milliseconds; at least 1.</param>
+    /// <param name="Owner">Who asked for it, for people to read.</param>
+    public sealed record GrantLease(long TtlMs, string? Owner) : Operation(SystemTables.Leases)
+    {
+        private const int MostScopes = byte.MaxValue;
+        private const int LongestScope = EntryCodec.MaximumTableLength + 1 + EntryCodec.MaximumKeyLength;
+
+        /// <summary>The rows that its maker is limited to, as tokens have them; empty for all. It takes a later entry format.</summary>
+        public ImmutableArray<string> On { get; init; } = [];
+
+        /// <summary>The id that its maker chooses; 0 to be given one. It takes a later entry format.</summary>
+        public long Id { get; init; }
+
+        /// <summary>Whether it may have more rows than <see cref="Leases.LeaseRecord.MaximumRows"/>. It takes a later entry format.</summary>
+        public bool IsLarge { get; init; }
+
+        /// <summary>Whether nodes of earlier versions know nothing of it.</summary>
+        private bool IsLater => On.Length > 0 || Id > 0 || IsLarge;
+
+        internal override OperationKind Kind => IsLater ? OperationKind.GrantLaterLease : OperationKind.GrantLease;
+
+        internal override string Label => "grant-lease";
+
+        internal override byte Format => IsLater ? EntryCodec.FormatOfChoices : EntryCodec.FormatOfTransactions;
+
+        internal override bool Grows => true;
+
+        /// <inheritdoc/>
+        public override TouchedKeys[] Touches() => [];
+
+        internal static GrantLease Read(scoped ref SpanReader reader, bool isLater)
+        {
+            var ttl = reader.ReadTtl();
+            var grantedTo = reader.ReadOwner();
+            var grant = new GrantLease(ttl, grantedTo.Length == 0 ? null : grantedTo);
+            return isLater ? ReadLater(ref reader, grant) : grant;
+        }
+
+        internal override void Write(ByteWriter writer)
+        {
+            writer.WriteTtl(TtlMs);
+            writer.WriteOwner(Owner ?? "");
+            if (IsLater)
+            {
+                writer.Flag(IsLarge);
+                Invariant.Holds(Id >= 0, "a lease's id is chosen or not");
+                writer.I64(Id);
+                Invariant.Holds(On.Length <= MostScopes, "a lease's scopes are within their limit");
+                writer.U8((byte)On.Length);
+                foreach (var scope in On)
+                {
+                    writer.Text(scope, LongestScope, "a scope is within its limit");
+                }
+            }
+        }
+
+        internal override OperationResult? Evaluate(in OperationContext context)
+        {
+            var rows = context.Rows;
+            if (Id > 0 && rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(Id)) is not null)
+            {
+                return context.Fail(FailureKind.LeaseExists, string.Create(NumberFormatInfo.InvariantInfo, $"there is a lease {Id} already"));
+            }
+
+            var id = Id > 0 ? Id : LeaseRules.FreeId(rows);
+            LeaseRules.Make(rows, id, new LeaseRecord(TtlMs, Implicit: false, rows.Time, Owner) { On = On, IsLarge = IsLarge });
+            return new OperationResult.LeaseGranted(id, TtlMs);
+        }
+
+        private protected override string Details() => (Id > 0 ? $"{Id} for {TtlMs} ms" : $"for {TtlMs} ms")
+        + (Owner is null ? "" : " to " + BytesText.Show(Owner))
+        + (On.IsEmpty ? "" : " on " + string.Join(' ', On.Select(BytesText.Show)));
+
+        private protected override void WriteDetails(Utf8JsonWriter json)
+        {
+            if (Id > 0)
+            {
+                json.WriteNumber("lease", Id);
+            }
+
+            json.WriteNumber("ttlMs", TtlMs);
+            if (Owner is not null)
+            {
+                json.WriteString("owner", Owner);
+            }
+        }
+
+        private static GrantLease ReadLater(scoped ref SpanReader reader, GrantLease grant)
+        {
+            var isLarge = reader.Flag("flags");
+            var id = reader.I64("lease id");
+            reader.Require(id >= 0, "lease id is negative");
+            return grant with { IsLarge = isLarge, Id = id, On = ReadScopes(ref reader) };
+        }
+
+        private static ImmutableArray<string> ReadScopes(scoped ref SpanReader reader)
+        {
+            var count = reader.U8("scope count");
+            var scopes = ImmutableArray.CreateBuilder<string>(count);
+            for (var i = 0; i < count; i++)
+            {
+                scopes.Add(reader.Text(LongestScope, "scope"));
+            }
+
+            return scopes.MoveToImmutable();
+        }
+    }
+}
+
+public abstract partial record OperationResult
+{
+    /// <summary>A lease was made.</summary>
+    /// <param name="Id">Its id.</param>
+    /// <param name="TtlMs">How long it lasts without a keep-alive, in milliseconds.</param>
+    public sealed record LeaseGranted(long Id, long TtlMs) : OperationResult
+    {
+        internal static LeaseGranted Read(scoped ref SpanReader reader) =>
+            new(reader.I64("lease"), reader.I64("lease time"));
+
+        internal override void Write(ByteWriter writer)
+        {
+            writer.U8((byte)ResultKind.LeaseGranted);
+            writer.WriteNumbers(Id, TtlMs);
+        }
+    }
+}

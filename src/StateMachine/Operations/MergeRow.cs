@@ -1,0 +1,61 @@
+using System.Text.Json;
+using RaftCluster.StateMachine.Sites;
+
+namespace RaftCluster.StateMachine;
+
+public abstract partial record Operation
+{
+    /// <summary>Merges what another site has of a row of a shared table.</summary>
+    /// <param name="Table">The table's name.</param>
+    /// <param name="Record">What it has, as <see cref="Sites.SharedRecord"/> writes it.</param>
+    public sealed record MergeRow(string Table, ReadOnlyMemory<byte> Record) : Operation(Table)
+    {
+        internal override OperationKind Kind => OperationKind.MergeRow;
+
+        internal override string Label => "merge-row";
+
+        internal override byte Format => EntryCodec.FormatOfChoices;
+
+        internal override bool Grows => true;
+
+        /// <inheritdoc/>
+        public override TouchedKeys[] Touches() =>
+            [TouchedKeys.Row(Table, SharedRecord.Read(Record).Key, writes: true)];
+
+        internal static MergeRow Read(scoped ref SpanReader reader) =>
+            new(reader.ReadTable(), reader.LongBytes("record"));
+
+        internal override void Write(ByteWriter writer)
+        {
+            writer.WriteTable(Table);
+            writer.LongBytes(Record.Span);
+        }
+
+        internal override OperationResult? Evaluate(in OperationContext context) =>
+            new OperationResult.Merged(SharedRows.Merge(context.Rows, Table, SharedRecord.Read(Record), context.Shared));
+
+        // A guard can't refuse what another site has written already.
+        internal override string? FindGuard(in OperationContext context) =>
+            SharedRecord.Read(Record) is { IsWrite: true } write ? context.FindGuard(Table, write.Key.Span) : null;
+
+        private protected override string Details() => ShowRow(default);
+
+        private protected override void WriteDetails(Utf8JsonWriter json) => WriteRow(json, default);
+    }
+}
+
+public abstract partial record OperationResult
+{
+    /// <summary>What <see cref="Operation.MergeRow"/> did.</summary>
+    /// <param name="Changed">Whether it told anything new.</param>
+    public sealed record Merged(bool Changed) : OperationResult
+    {
+        internal static Merged Read(scoped ref SpanReader reader) => new(reader.Flag("changed"));
+
+        internal override void Write(ByteWriter writer)
+        {
+            writer.U8((byte)ResultKind.Merged);
+            writer.Flag(Changed);
+        }
+    }
+}

@@ -1,0 +1,69 @@
+using System.Text.Json;
+
+namespace RaftCluster.StateMachine;
+
+/// <summary>One thing that a transaction does. Each kind has a file in this folder, with its encoding, evaluation and result.</summary>
+/// <param name="Table">The table's name: 1 to 128 bytes of UTF-8; <c>kv</c> is built in.</param>
+public abstract partial record Operation(string Table)
+{
+    /// <summary>Its number in an entry.</summary>
+    internal abstract OperationKind Kind { get; }
+
+    /// <summary>Its name in a dump of the log.</summary>
+    internal abstract string Label { get; }
+
+    /// <summary>The oldest entry format that has all of it.</summary>
+    internal abstract byte Format { get; }
+
+    /// <summary>Whether it may make or rewrite rows. A full disk refuses those that do.</summary>
+    internal abstract bool Grows { get; }
+
+    /// <summary>The oldest entry format that has all of it.</summary>
+    public byte OldestFormat() => Format;
+
+    /// <summary>
+    /// All keys that it names. The limits of tokens and the guards of locks are checked against these. Operations on leases,
+    /// locks and history name none: their requests have rules of their own.
+    /// </summary>
+    public abstract TouchedKeys[] Touches();
+
+    /// <summary>Says what it does, in a few words.</summary>
+    public string Describe() => $"{Label} {Details()}";
+
+    /// <summary>Writes all of it but the values, as an object.</summary>
+    public void Describe(Utf8JsonWriter json)
+    {
+        json.WriteStartObject();
+        json.WriteString("op", Label);
+        WriteDetails(json);
+        json.WriteEndObject();
+    }
+
+    /// <summary>Encodes what follows its kind.</summary>
+    internal abstract void Write(ByteWriter writer);
+
+    /// <summary>Does it.</summary>
+    /// <returns>Its result; null when it has let the transaction fail.</returns>
+    internal abstract OperationResult? Evaluate(in OperationContext context);
+
+    /// <summary>Finds a lock that guards what it writes and whose fence the writer lacks; null when there is none.</summary>
+    internal virtual string? FindGuard(in OperationContext context) => context.FindGuard(Touches());
+
+    private protected abstract string Details();
+
+    private protected abstract void WriteDetails(Utf8JsonWriter json);
+
+    private static byte FormatOf(ReadOnlyMemory<byte> key) =>
+        key.Length > EntryCodec.MaximumKeyLength ? EntryCodec.FormatOfLongKeys : EntryCodec.FormatOfTransactions;
+
+    private string ShowRow(ReadOnlyMemory<byte> key) => $"{BytesText.Show(Table)} {BytesText.Show(key.Span)}";
+
+    private string ShowRange(ReadOnlyMemory<byte> start, ReadOnlyMemory<byte> end) =>
+        $"{BytesText.Show(Table)} [{BytesText.Show(start.Span)}, {BytesText.Show(end.Span)})";
+
+    private void WriteRow(Utf8JsonWriter json, ReadOnlyMemory<byte> key)
+    {
+        json.WriteString("table", Table);
+        BytesText.Write(json, "key", key.Span);
+    }
+}

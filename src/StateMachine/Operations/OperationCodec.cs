@@ -1,0 +1,67 @@
+namespace RaftCluster.StateMachine;
+
+/// <summary>The kinds of <see cref="Operation"/>, as they are numbered in a log entry.</summary>
+internal enum OperationKind : byte
+{
+    Put = 1,
+    Delete = 2,
+    DeleteRange = 3,
+    Get = 4,
+    Range = 5,
+    Patch = 6,
+    Add = 7,
+    GrantLease = 8,
+    EndLeases = 9,
+    AcquireLock = 10,
+    ReleaseLock = 11,
+    LeaveQueue = 12,
+    GrantLaterLease = 14,
+    EndMadeLeases = 15,
+    Compact = 20,
+    MergeRow = 21,
+    Rewrite = 40,
+    Choose = 41,
+    LongRange = 42,
+    Raise = 43,
+}
+
+/// <summary>An operation in an entry: its kind, then its own bytes, which docs/formats/entry.md lists.</summary>
+internal static class OperationCodec
+{
+    public static void Write(ByteWriter writer, Operation operation)
+    {
+        writer.U8((byte)operation.Kind);
+        operation.Write(writer);
+    }
+
+    public static Operation Read(scoped ref SpanReader reader) => (OperationKind)reader.U8("operation kind") switch
+    {
+        OperationKind.Put => Operation.Put.Read(ref reader),
+        OperationKind.Delete => Operation.Delete.Read(ref reader),
+        OperationKind.DeleteRange => Operation.DeleteRange.Read(ref reader),
+        OperationKind.Get => Operation.Get.Read(ref reader),
+        OperationKind.Range => Operation.Range.Read(ref reader, isLong: false),
+        OperationKind.Patch => Operation.Patch.Read(ref reader),
+        OperationKind.Add => Operation.Add.Read(ref reader),
+        OperationKind.GrantLease => Operation.GrantLease.Read(ref reader, isLater: false),
+        OperationKind.EndLeases => Operation.EndLeases.Read(ref reader, isMade: false),
+        OperationKind.AcquireLock => Operation.AcquireLock.Read(ref reader),
+        OperationKind.ReleaseLock => Operation.ReleaseLock.Read(ref reader),
+        OperationKind.LeaveQueue => Operation.LeaveQueue.Read(ref reader),
+        OperationKind.GrantLaterLease => Operation.GrantLease.Read(ref reader, isLater: true),
+        OperationKind.EndMadeLeases => Operation.EndLeases.Read(ref reader, isMade: true),
+        OperationKind.Compact => Operation.Compact.Read(ref reader, raises: false),
+        OperationKind.MergeRow => Operation.MergeRow.Read(ref reader),
+        OperationKind.Rewrite => Operation.Rewrite.Read(ref reader),
+        OperationKind.Choose => Operation.Choose.Read(ref reader),
+        OperationKind.LongRange => Operation.Range.Read(ref reader, isLong: true),
+        OperationKind.Raise => Operation.Compact.Read(ref reader, raises: true),
+        _ => Unknown(ref reader),
+    };
+
+    private static Operation Unknown(scoped ref SpanReader reader)
+    {
+        reader.Require(false, "operation kind is unknown");
+        return null!;
+    }
+}

@@ -1,0 +1,111 @@
+using System.Text.Json;
+using RaftCluster.StateMachine.Json;
+using RaftCluster.StateMachine.Transactions;
+
+namespace RaftCluster.StateMachine;
+
+public abstract partial record Operation
+{
+    /// <summary>
+    /// Merges into a row's JSON object (RFC 7396), leaving what it does not name as it is, byte for byte. The row stays
+    /// with its lease. Without a row nothing happens.
+    /// </summary>
+    /// <param name="Table">The table's name.</param>
+    /// <param name="Key">1 to 1,572,864 bytes.</param>
+    /// <param name="Value">A JSON object.</param>
+    /// <param name="MustExist">Whether the caller is answered as if it had failed when there is no row.</param>
+    /// <param name="KeepNulls">A null among the patch's own members is written; those further in remove, as ever.</param>
+    public sealed record Patch(
+        string Table,
+        ReadOnlyMemory<byte> Key,
+        ReadOnlyMemory<byte> Value,
+        bool MustExist,
+        bool KeepNulls = false) : Operation(Table)
+    {
+        internal override OperationKind Kind => OperationKind.Patch;
+
+        internal override string Label => "patch";
+
+        internal override byte Format => FormatOf(Key);
+
+        internal override bool Grows => true;
+
+        /// <inheritdoc/>
+        public override TouchedKeys[] Touches() => [TouchedKeys.Row(Table, Key, writes: true)];
+
+        internal static Patch Read(scoped ref SpanReader reader)
+        {
+            var flags = reader.ReadFlags(2);
+            return new Patch(
+                reader.ReadTable(),
+                reader.ReadKey(),
+                reader.LongBytes("patch"),
+                MustExist: (flags & 1) != 0,
+                KeepNulls: (flags & 2) != 0);
+        }
+
+        internal override void Write(ByteWriter writer)
+        {
+            writer.WriteFlags(MustExist, KeepNulls);
+            writer.WriteTable(Table);
+            writer.WriteKey(Key.Span);
+            writer.LongBytes(Value.Span);
+        }
+
+        internal override OperationResult? Evaluate(in OperationContext context) =>
+            context.Rows.Find(Table, Key.Span) is not { } row ? new OperationResult.Patched(Found: false, 0)
+            : Merge(context.Rows, Table, row, Value, KeepNulls) is { } version ? new OperationResult.Patched(Found: true, version)
+            : null;
+
+        /// <summary>Writes a row with a patch merged in.</summary>
+        /// <returns>The row's version; null when the transaction fails.</returns>
+        internal static long? Merge(Overlay rows, string table, Row row, ReadOnlyMemory<byte> with, bool keepNulls)
+        {
+            using var target = JsonText.TryParse(row.Value);
+            using var patch = JsonText.TryParse(with);
+            if (target?.RootElement.ValueKind != JsonValueKind.Object || patch?.RootElement.ValueKind != JsonValueKind.Object)
+            {
+                rows.Fail(
+                    FailureKind.NotAnObject,
+                    patch?.RootElement.ValueKind != JsonValueKind.Object ? "the patch is no JSON object" : "the row's value is no JSON object");
+                return null;
+            }
+
+            var merged = MergePatch.Apply(target.RootElement, patch.RootElement, keepNulls);
+            if (merged.Length > Transaction.MaximumMadeValueLength)
+            {
+                rows.Fail(FailureKind.OutOfRange, "the row's value would be longer than 4 MiB");
+                return null;
+            }
+
+            return rows.Put(table, row.Key.Span, row.ContentType, merged, row.Lease);
+        }
+
+        private protected override string Details() => ShowRow(Key);
+
+        private protected override void WriteDetails(Utf8JsonWriter json)
+        {
+            WriteRow(json, Key);
+            json.WriteNumber("patchLength", Value.Length);
+            json.WriteBoolean("keepNulls", KeepNulls);
+        }
+    }
+}
+
+public abstract partial record OperationResult
+{
+    /// <summary>A patch was merged into a row.</summary>
+    /// <param name="Found">Whether there was a row; if not, nothing happened.</param>
+    /// <param name="Version">The row's version afterwards; 0 without a row.</param>
+    public sealed record Patched(bool Found, long Version) : OperationResult
+    {
+        internal static Patched Read(scoped ref SpanReader reader) => new(reader.Flag("found"), reader.I64("version"));
+
+        internal override void Write(ByteWriter writer)
+        {
+            writer.U8((byte)ResultKind.Patched);
+            writer.Flag(Found);
+            writer.I64(Version);
+        }
+    }
+}

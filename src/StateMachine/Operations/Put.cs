@@ -1,0 +1,187 @@
+using System.Globalization;
+using System.Text;
+using System.Text.Json;
+using RaftCluster.StateMachine.Leases;
+using RaftCluster.StateMachine.Transactions;
+
+namespace RaftCluster.StateMachine;
+
+public abstract partial record Operation
+{
+    /// <summary>Writes a row, new or in place of the old one, which it takes off the lease it had.</summary>
+    /// <param name="Table">The table's name.</param>
+    /// <param name="Key">1 to 1,572,864 bytes; empty when the key is the revision.</param>
+    /// <param name="Value">The value, as it came.</param>
+    /// <param name="ContentType">The value's media type, at most 255 bytes; null when none was given.</param>
+    /// <param name="Lease">The lease whose end removes the row; default for none.</param>
+    /// <param name="KeyIsRevision">
+    /// The key is this transaction's revision as 19 digits, so that keys sort as they were made. Two such puts into one
+    /// table in one transaction write the same row.
+    /// </param>
+    public sealed record Put(
+        string Table,
+        ReadOnlyMemory<byte> Key,
+        ReadOnlyMemory<byte> Value,
+        string? ContentType,
+        LeaseTerm Lease = default,
+        bool KeyIsRevision = false) : Operation(Table)
+    {
+        internal override OperationKind Kind => OperationKind.Put;
+
+        internal override string Label => "put";
+
+        internal override byte Format => FormatOf(Key);
+
+        internal override bool Grows => true;
+
+        /// <inheritdoc/>
+        public override TouchedKeys[] Touches() =>
+            [Key.IsEmpty ? TouchedKeys.Rows(Table, KeyRange.All, writes: true) : TouchedKeys.Row(Table, Key, writes: true)];
+
+        internal static Put Read(scoped ref SpanReader reader)
+        {
+            var keyIsRevision = reader.Flag("flags");
+            var table = reader.ReadTable();
+            var key = reader.ReadKey(least: 0);
+            reader.Require(key.Length == 0 == keyIsRevision, "a key is given or the revision");
+            var contentType = reader.Utf8Slice(reader.U8("content type length"), "content type");
+            var lease = new LeaseTerm(reader.I64("lease id"), reader.I64("lease time"));
+            reader.Require(lease is { Id: >= 0, TtlMs: >= 0 } and not { Id: > 0, TtlMs: > 0 }, "the lease is neither there nor new");
+            return new Put(
+                table,
+                key,
+                reader.LongBytes("value"),
+                contentType.IsEmpty ? null : Encoding.UTF8.GetString(contentType),
+                lease,
+                keyIsRevision);
+        }
+
+        internal override void Write(ByteWriter writer)
+        {
+            Invariant.Holds(Lease is { Id: >= 0, TtlMs: >= 0 } and not { Id: > 0, TtlMs: > 0 }, "a lease is there or new");
+            Invariant.Holds(!KeyIsRevision || Key.IsEmpty, "a key that is the revision is not given");
+            writer.Flag(KeyIsRevision);
+            writer.WriteTable(Table);
+            writer.WriteKey(Key.Span, least: KeyIsRevision ? 0 : 1);
+            writer.TinyText(ContentType, EntryCodec.MaximumContentTypeLength, "a content type is within its limit");
+            writer.I64(Lease.Id);
+            writer.I64(Lease.TtlMs);
+            writer.LongBytes(Value.Span);
+        }
+
+        internal override OperationResult? Evaluate(in OperationContext context)
+        {
+            var rows = context.Rows;
+            var lease = Lease.Id;
+            var key = KeyIn(rows);
+            if (lease > 0 && !rows.Look(SystemTables.Leases, LeaseRecord.KeyOf(lease)).Exists)
+            {
+                return context.Fail(
+                    FailureKind.LeaseAbsent, $"there is no lease {lease.ToString(NumberFormatInfo.InvariantInfo)}");
+            }
+
+            if (lease > 0 && IsFull(rows, lease, out var most) && rows.Look(Table, key).Lease != lease)
+            {
+                return context.Fail(
+                    FailureKind.LeaseFull,
+                    string.Create(NumberFormatInfo.InvariantInfo, $"the lease {lease} has {most} rows, as many as may go at once: put further rows on another"));
+            }
+
+            if (Lease.TtlMs > 0)
+            {
+                // All puts of this transaction share it that ask for a new one.
+                if (!rows.Look(SystemTables.Leases, LeaseRecord.KeyOf(rows.ImplicitLease)).Exists)
+                {
+                    rows.ImplicitLease = LeaseRules.Make(rows, Lease.TtlMs, owner: null, isImplicit: true);
+                }
+
+                lease = rows.ImplicitLease;
+            }
+
+            var version = rows.Put(Table, key, ContentType, Value, lease);
+            return new OperationResult.Written(key.ToArray(), version, lease);
+        }
+
+        // The key may be known only now.
+        internal override string? FindGuard(in OperationContext context) => context.FindGuard(Table, KeyIn(context.Rows));
+
+        private protected override string Details() =>
+            (KeyIsRevision ? $"{BytesText.Show(Table)} (its revision)" : ShowRow(Key))
+            + $" ({Value.Length} bytes)"
+            + (Lease.Id > 0 ? $" on lease {Lease.Id}" : "")
+            + (Lease.TtlMs > 0 ? $" for {Lease.TtlMs} ms" : "");
+
+        private protected override void WriteDetails(Utf8JsonWriter json)
+        {
+            if (KeyIsRevision)
+            {
+                json.WriteString("table", Table);
+                json.WriteBoolean("keyIsRevision", true);
+            }
+            else
+            {
+                WriteRow(json, Key);
+            }
+
+            json.WriteNumber("valueLength", Value.Length);
+            if (ContentType is { } contentType)
+            {
+                json.WriteString("contentType", contentType);
+            }
+
+            if (Lease.Id > 0)
+            {
+                json.WriteNumber("lease", Lease.Id);
+            }
+
+            if (Lease.TtlMs > 0)
+            {
+                json.WriteNumber("ttlMs", Lease.TtlMs);
+            }
+        }
+
+        private static bool IsFull(Overlay rows, long lease, out int most)
+        {
+            most = LeaseRecord.MaximumRows;
+            if (rows.Lists.CountOf(lease) is var count && count < most)
+            {
+                return false;
+            }
+
+            most = LeaseRecord.Read(rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(lease))!.Value.Span).MostRows;
+            return count >= most;
+        }
+
+        private ReadOnlySpan<byte> KeyIn(Overlay rows) => KeyIsRevision
+            ? Encoding.ASCII.GetBytes(rows.Revision.ToString("d19", NumberFormatInfo.InvariantInfo))
+            : Key.Span;
+    }
+}
+
+public abstract partial record OperationResult
+{
+    /// <summary>A row was written.</summary>
+    /// <param name="Key">Its key, which the transaction may have made.</param>
+    /// <param name="Version">How often the row was written since it was made: 1 for a new row.</param>
+    /// <param name="Lease">The lease it is on; 0 for none.</param>
+    public sealed record Written(ReadOnlyMemory<byte> Key, long Version, long Lease) : OperationResult
+    {
+        internal static Written Read(scoped ref SpanReader reader) =>
+            new(reader.ReadKey(), reader.I64("version"), reader.I64("lease"));
+
+        internal override void Write(ByteWriter writer)
+        {
+            writer.U8((byte)ResultKind.Written);
+            writer.WriteKey(Key.Span);
+            writer.WriteNumbers(Version, Lease);
+        }
+    }
+}
+
+/// <summary>The lease a row is put on: none, one that exists, or a new one.</summary>
+/// <param name="Id">An existing lease, or 0.</param>
+/// <param name="TtlMs">
+/// How long a new lease lasts, in milliseconds, or 0. All puts of one transaction that make one share it, and ask for the
+/// same time; it ends with its last row.
+/// </param>
+public readonly record struct LeaseTerm(long Id, long TtlMs);

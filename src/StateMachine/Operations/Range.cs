@@ -1,0 +1,151 @@
+using System.Collections.Immutable;
+using System.Text.Json;
+
+namespace RaftCluster.StateMachine;
+
+public abstract partial record Operation
+{
+    /// <summary>Reads rows of [<paramref name="Start"/>, <paramref name="End"/>) as the operations before left them.</summary>
+    /// <param name="Table">The table's name.</param>
+    /// <param name="Start">The first key; empty for the first of the table.</param>
+    /// <param name="End">The first key that is not meant; empty for no bound.</param>
+    /// <param name="Limit">The most rows that are answered, from 1; more than 1,000 take a later entry format.</param>
+    /// <param name="KeysOnly">The rows come with empty values.</param>
+    /// <param name="CountOnly">No rows come; all are counted, whatever the limit.</param>
+    /// <param name="Descending">From the last key to the first.</param>
+    public sealed record Range(
+        string Table,
+        ReadOnlyMemory<byte> Start,
+        ReadOnlyMemory<byte> End,
+        int Limit,
+        bool KeysOnly = false,
+        bool CountOnly = false,
+        bool Descending = false) : Operation(Table)
+    {
+        /// <summary>The highest <see cref="Limit"/> that clients may state; <see cref="int.MaxValue"/> stands for none.</summary>
+        public const int MaximumLimit = 1000;
+
+        internal override OperationKind Kind => Limit > MaximumLimit ? OperationKind.LongRange : OperationKind.Range;
+
+        internal override string Label => "range";
+
+        internal override byte Format =>
+            Limit > MaximumLimit ? EntryCodec.FormatOfChoices : Math.Max(FormatOf(Start), FormatOf(End));
+
+        internal override bool Grows => false;
+
+        /// <inheritdoc/>
+        public override TouchedKeys[] Touches() => [TouchedKeys.Rows(Table, new KeyRange(Start, End), writes: false)];
+
+        internal static Range Read(scoped ref SpanReader reader, bool isLong)
+        {
+            var flags = reader.ReadFlags(3);
+            var table = reader.ReadTable();
+            var (start, end) = (reader.ReadKey(least: 0), reader.ReadKey(least: 0));
+            var limit = isLong ? reader.U32("limit") : reader.U16("limit");
+            reader.Require(
+                isLong ? limit is > MaximumLimit and <= int.MaxValue : limit is >= 1 and <= MaximumLimit,
+                "limit is beyond its limits");
+            return new Range(table, start, end, (int)limit, (flags & 1) != 0, (flags & 2) != 0, (flags & 4) != 0);
+        }
+
+        internal override void Write(ByteWriter writer)
+        {
+            Invariant.Holds(Limit >= 1, "a range's limit is within its limits");
+            writer.WriteFlags(KeysOnly, CountOnly, Descending);
+            writer.WriteTable(Table);
+            writer.WriteKey(Start.Span, least: 0);
+            writer.WriteKey(End.Span, least: 0);
+            if (Kind == OperationKind.LongRange)
+            {
+                writer.U32((uint)Limit);
+            }
+            else
+            {
+                writer.U16(Limit, "limit");
+            }
+        }
+
+        internal override OperationResult? Evaluate(in OperationContext context)
+        {
+            var rows = context.Rows;
+            var found = ImmutableArray.CreateBuilder<Row>();
+            var (count, more) = (0L, false);
+            var keys = new KeyRange(Start, End);
+            foreach (var row in rows.Walk(Table, keys, Descending, withValues: !KeysOnly && !CountOnly))
+            {
+                more = !CountOnly && count == Limit;
+                if (more || !context.Allowance.Walk(CountOnly ? null : row))
+                {
+                    break;
+                }
+
+                count++;
+                if (!CountOnly)
+                {
+                    found.Add(row);
+                }
+            }
+
+            return context.FailIfOverspent(new OperationResult.Ranged(found.ToImmutable(), count, more));
+        }
+
+        private protected override string Details() => ShowRange(Start, End);
+
+        private protected override void WriteDetails(Utf8JsonWriter json)
+        {
+            json.WriteString("table", Table);
+            BytesText.Write(json, "start", Start.Span);
+            BytesText.Write(json, "end", End.Span);
+            json.WriteNumber("limit", Limit);
+            json.WriteBoolean("keysOnly", KeysOnly);
+            json.WriteBoolean("countOnly", CountOnly);
+            json.WriteBoolean("descending", Descending);
+        }
+    }
+}
+
+public abstract partial record OperationResult
+{
+    /// <summary>Rows were read.</summary>
+    /// <param name="Rows">The rows, in the order asked for; without values when only keys were asked for.</param>
+    /// <param name="Count">How many these are; when only counting was asked for, how many there are.</param>
+    /// <param name="More">Whether the limit kept others back.</param>
+    public sealed record Ranged(ImmutableArray<Row> Rows, long Count, bool More) : OperationResult
+    {
+        internal static Ranged Read(scoped ref SpanReader reader, bool isLong)
+        {
+            var count = isLong ? reader.U32("row count") : reader.U16("row count");
+            // Grown as rows come: a count that is damaged must not take the memory that it names.
+            var rows = new List<Row>((int)Math.Min(count, Operation.Range.MaximumLimit));
+            for (var i = 0u; i < count; i++)
+            {
+                rows.Add(reader.ReadRow());
+            }
+
+            return new Ranged([.. rows], reader.I64("rows counted"), reader.Flag("more"));
+        }
+
+        internal override void Write(ByteWriter writer)
+        {
+            if (Rows.Length > Operation.Range.MaximumLimit)
+            {
+                writer.U8((byte)ResultKind.LongRanged);
+                writer.U32((uint)Rows.Length);
+            }
+            else
+            {
+                writer.U8((byte)ResultKind.Ranged);
+                writer.U16(Rows.Length, "a range's rows are within its limit");
+            }
+
+            foreach (var row in Rows)
+            {
+                writer.WriteRow(row);
+            }
+
+            writer.I64(Count);
+            writer.Flag(More);
+        }
+    }
+}

@@ -1,0 +1,117 @@
+using System.Text;
+using System.Text.Json;
+using RaftCluster.StateMachine.Leases;
+using RaftCluster.StateMachine.Locks;
+
+namespace RaftCluster.StateMachine;
+
+public abstract partial record Operation
+{
+    /// <summary>Gives a lock back, and to the first that waits. The holder's lease ends with it.</summary>
+    /// <param name="Name">The lock's name.</param>
+    /// <param name="Owner">Who must hold it; null when that is not asked.</param>
+    /// <param name="Fence">The fence it must be held with; 0 when that is not asked.</param>
+    /// <param name="Force">Whoever holds it.</param>
+    /// <param name="DropGuard">Its keys may be written by everybody afterwards.</param>
+    public sealed record ReleaseLock(string Name, string? Owner, long Fence, bool Force, bool DropGuard)
+        : Operation(SystemTables.Locks)
+    {
+        internal override OperationKind Kind => OperationKind.ReleaseLock;
+
+        internal override string Label => "release-lock";
+
+        internal override byte Format => EntryCodec.FormatOfTransactions;
+
+        internal override bool Grows => false;
+
+        /// <inheritdoc/>
+        public override TouchedKeys[] Touches() => [];
+
+        internal static ReleaseLock Read(scoped ref SpanReader reader)
+        {
+            var flags = reader.ReadFlags(3);
+            var name = reader.ReadLockName();
+            var owner = (flags & 1) != 0 ? reader.ReadOwner() : null;
+            var fence = reader.I64("fence");
+            reader.Require(fence >= 0, "fence is negative");
+            return new ReleaseLock(name, owner, fence, (flags & 2) != 0, (flags & 4) != 0);
+        }
+
+        internal override void Write(ByteWriter writer)
+        {
+            Invariant.Holds(Fence >= 0, "a fence is none or one");
+            writer.WriteFlags(Owner is not null, Force, DropGuard);
+            writer.WriteLockName(Name);
+            if (Owner is not null)
+            {
+                writer.WriteOwner(Owner);
+            }
+
+            writer.I64(Fence);
+        }
+
+        internal override OperationResult? Evaluate(in OperationContext context)
+        {
+            var rows = context.Rows;
+            var (key, row) = (Encoding.UTF8.GetBytes(Name), LockRules.Read(rows, Name));
+            var drops = DropGuard && !row.Guards.IsEmpty;
+            if (row.Holder is { } holder && !MayRelease(row, holder))
+            {
+                return new OperationResult.LockTaken(holder.Owner, row.Fence, holder.Since);
+            }
+
+            if (drops)
+            {
+                row = row with { Guards = [] };
+                LockRules.Save(rows, key, row);
+            }
+
+            if (row.Holder is not null)
+            {
+                LeaseRules.End(rows, [row.Holder.Lease]);
+            }
+
+            return new OperationResult.LockReleased(drops || row.Holder is not null);
+        }
+
+        private protected override string Details() => BytesText.Show(Name)
+        + (Owner is null ? "" : " of " + BytesText.Show(Owner))
+        + (Fence > 0 ? $" with fence {Fence}" : "")
+        + (Force ? " by force" : "");
+
+        private protected override void WriteDetails(Utf8JsonWriter json)
+        {
+            json.WriteString("lock", Name);
+            if (Owner is not null)
+            {
+                json.WriteString("owner", Owner);
+            }
+
+            json.WriteNumber("fence", Fence);
+            json.WriteBoolean("force", Force);
+            json.WriteBoolean("dropGuard", DropGuard);
+        }
+
+        private bool MayRelease(LockRow row, LockHolder holder) =>
+            Force
+            || ((Owner is not null || Fence > 0)
+                && (Owner is null || Owner == holder.Owner)
+                && (Fence == 0 || Fence == row.Fence));
+    }
+}
+
+public abstract partial record OperationResult
+{
+    /// <summary>A lock was given back, or a place in its queue.</summary>
+    /// <param name="Released">Whether the caller had it.</param>
+    public sealed record LockReleased(bool Released) : OperationResult
+    {
+        internal static LockReleased Read(scoped ref SpanReader reader) => new(reader.Flag("released"));
+
+        internal override void Write(ByteWriter writer)
+        {
+            writer.U8((byte)ResultKind.LockReleased);
+            writer.Flag(Released);
+        }
+    }
+}

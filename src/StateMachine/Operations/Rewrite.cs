@@ -1,0 +1,66 @@
+using System.Text.Json;
+
+namespace RaftCluster.StateMachine;
+
+public abstract partial record Operation
+{
+    /// <summary>Writes a row that exists again, and keeps a part of it.</summary>
+    /// <param name="Table">The table's name.</param>
+    /// <param name="Key">1 to 1,572,864 bytes.</param>
+    /// <param name="Value">The new value; null to keep the one that the row has.</param>
+    /// <param name="Lease">The lease it is on from now on, 0 for none; null to stay on the one that it is on.</param>
+    public sealed record Rewrite(string Table, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>? Value, long? Lease) : Operation(Table)
+    {
+        internal override OperationKind Kind => OperationKind.Rewrite;
+
+        internal override string Label => "rewrite";
+
+        internal override byte Format => EntryCodec.FormatOfChoices;
+
+        internal override bool Grows => true;
+
+        /// <inheritdoc/>
+        public override TouchedKeys[] Touches() => [TouchedKeys.Row(Table, Key, writes: true)];
+
+        internal static Rewrite Read(scoped ref SpanReader reader)
+        {
+            var flags = reader.ReadFlags(2);
+            return new Rewrite(
+                reader.ReadTable(),
+                reader.ReadKey(),
+                (flags & 1) == 0 ? (ReadOnlyMemory<byte>?)null : reader.LongBytes("value"),
+                (flags & 2) == 0 ? null : reader.I64("lease id"));
+        }
+
+        internal override void Write(ByteWriter writer)
+        {
+            writer.WriteFlags(Value is not null, Lease is not null);
+            writer.WriteTable(Table);
+            writer.WriteKey(Key.Span);
+            if (Value is { } value)
+            {
+                writer.LongBytes(value.Span);
+            }
+
+            if (Lease is { } lease)
+            {
+                Invariant.Holds(lease >= 0, "a lease is none or one");
+                writer.I64(lease);
+            }
+        }
+
+        internal override OperationResult? Evaluate(in OperationContext context) =>
+            context.Rows.Find(Table, Key.Span) is { } row
+                ? new Put(Table, Key, Value ?? row.Value, row.ContentType, new LeaseTerm(Lease ?? row.Lease, 0)).Evaluate(context)
+                : context.Fail(FailureKind.RowAbsent, "there is no row of which a part could be kept");
+
+        private protected override string Details() => ShowRow(Key);
+
+        private protected override void WriteDetails(Utf8JsonWriter json)
+        {
+            WriteRow(json, Key);
+            json.WriteBoolean("keepsValue", Value is null);
+            json.WriteBoolean("keepsLease", Lease is null);
+        }
+    }
+}
