@@ -77,6 +77,7 @@ internal static class Raftctl
             ImportCommand.Create(terminal, globals),
             WatchCommand.Create(terminal, globals),
             AddCommand.Create(terminal, globals),
+            AppendCommand.Create(terminal, globals),
             TxnCommand.Create(terminal, globals),
             TableCommand.Create(terminal, globals),
             RowCommand.Create(terminal, globals),

@@ -146,6 +146,21 @@ public sealed partial class RaftClusterClient : IDisposable
         string key, decimal by, WriteOptions? options = null, CancellationToken cancellation = default) =>
         Transaction().AddAsync(RowAddress.Kv(key).Add(by), options, cancellation);
 
+    /// <summary>Adds bytes to the end of a row's value, and makes a missing row. One step, whoever else appends.</summary>
+    /// <param name="key">At least one byte; what is no UTF-8 is written as <see cref="KeyText"/> does.</param>
+    /// <param name="value">The bytes.</param>
+    /// <param name="options">How durable, behind which fences, and the content type of a new row; a condition needs a <see cref="Transaction()"/>.</param>
+    /// <param name="cancellation">Gives up.</param>
+    /// <exception cref="RaftClusterException">The value would be longer than the cluster allows: nothing changed.</exception>
+    public async Task<PutResult.Written> AppendAsync(
+        string key, ReadOnlyMemory<byte> value, WriteOptions? options = null, CancellationToken cancellation = default)
+    {
+        var append = RowAddress.Kv(key).Append(value, options?.ContentType);
+        var result = await Transaction().Then(append).CommitAsync(options is null ? null : options with { ContentType = null }, cancellation);
+        var version = result.Of(append).Version;
+        return new PutResult.Written(result.Revision, version, Created: version == 1) { Replayed = result.Replayed };
+    }
+
     /// <summary>Removes one row.</summary>
     /// <param name="key">At least one byte; what is no UTF-8 is written as <see cref="KeyText"/> does.</param>
     /// <param name="options">On which condition, and how durable.</param>

@@ -241,6 +241,21 @@ public sealed class RowCommandTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Append_sends_one_operation_and_prints_the_version()
+    {
+        _ = _node.On("POST", "/v1/txn", 200, """{"succeeded":true,"revision":9,"results":[{"op":"append","revision":9,"version":2}]}""");
+        var prompt = Prompt();
+
+        Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("append", "log", "abc"));
+
+        Assert.Equal("appended, revision 9, version 2", prompt.Out.Trim());
+        Assert.StartsWith(
+            """{"then":[{"op":"append","table":"kv","key":"log","value64":"YWJj","contentType":"text/plain""",
+            Encoding.UTF8.GetString(Assert.Single(_node.Requests).Body),
+            StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Adding_prints_the_sum_with_all_its_digits()
     {
         _ = _node.On("POST", "/v1/txn", 200, """{"succeeded":true,"revision":9,"results":[{"op":"add","value":10.50,"revision":9,"version":2}]}""");

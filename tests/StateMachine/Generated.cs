@@ -80,6 +80,8 @@ internal static class Generated
             (Operation)new Operation.Patch(table, key, patch, MustExist: false, keepNulls))),
         (3, Gen.Select(Table, Key, Gen.OneOf<string?>(null, "a", "b"), Number, Gen.Bool, Missing, (table, key, column, amount, mustExist, missing) =>
             (Operation)new Operation.Add(table, key, column, amount, mustExist, missing))),
+        (2, Gen.Select(Table, Key, AnyValue, Gen.OneOf<string?>(null, "text/plain"), Gen.Int[0, 60], (table, key, value, type, longest) =>
+            (Operation)new Operation.Append(table, key, value, type, longest))),
         (1, Gen.Select(Gen.Long[1, 3], (id) => (Operation)new Operation.Delete(SystemTables.Leases, Encoding.ASCII.GetBytes($"{id}")))),
         (1, Gen.Select(Gen.Long[1, 3], (id) => (Operation)new Operation.Put(
             SystemTables.Leases,

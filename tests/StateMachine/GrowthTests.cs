@@ -11,6 +11,7 @@ public sealed class GrowthTests
         { true, new Operation.Put("kv", _key, _key, null, default) },
         { true, new Operation.Patch("t", _key, "{}"u8.ToArray(), MustExist: false) },
         { true, new Operation.Add("kv", _key, null, "1"u8.ToArray()) },
+        { true, new Operation.Append("kv", _key, _key, null, 100) },
         { true, new Operation.GrantLease(1000, null) },
         { true, new Operation.AcquireLock("l", "me", 1000, Queue: true, []) },
         { true, new Operation.Rewrite("kv", _key, null, null) },

@@ -181,6 +181,12 @@ internal sealed partial class ModelTransaction
                 return Patch(patch);
             case Operation.Add add:
                 return Add(add);
+            case Operation.Append append:
+                var old = Find(append.Table, append.Key);
+                byte[] whole = [.. old?.Value.ToArray() ?? [], .. append.Value.ToArray()];
+                Require(whole.Length <= append.Longest, FailureKind.ResultTooLarge);
+                var longer = Put(append.Table, append.Key, whole, old is null ? append.ContentType : old.ContentType, old?.Lease ?? 0);
+                return new OperationResult.Written(append.Key, longer.Version, old?.Lease ?? 0);
             case Operation.GrantLease grant:
                 return Grant(grant);
             case Operation.EndLeases end:

@@ -18,7 +18,7 @@ internal static class TxnCommand
             + "   \"then\": [{\"op\":\"add\",\"table\":\"accounts\",\"key\":\"ada\",\"column\":\"balance\",\"by\":-5},\n"
             + "            {\"op\":\"add\",\"table\":\"accounts\",\"key\":\"ben\",\"column\":\"balance\",\"by\":5}],\n"
             + "   \"else\": [{\"op\":\"get\",\"table\":\"accounts\",\"key\":\"ada\"}]}\n\n"
-            + "Operations: put, delete, deleteRange, get, range, patch, add. Conditions: revision, version, created, exists, value,\n"
+            + "Operations: put, delete, deleteRange, get, range, patch, add, append. Conditions: revision, version, created, exists, value,\n"
             + "or a column's value; op is one of eq, ne, lt, le, gt, ge. The default table is kv.")
         {
             file,

@@ -20,6 +20,7 @@ internal static class Examples
         ["import"] = ["raftctl import rows.json", "raftctl import - --prefix /registry/ --to registry/", "raftctl import users.json --table users --keep-existing", "raftctl import --from-etcd http://10.0.0.1:2379"],
         ["watch"] = ["raftctl watch --from 0 --prefix config/", "raftctl watch --json"],
         ["add"] = ["raftctl add visits 1", "raftctl add ada -3 --table users --column credit"],
+        ["append"] = ["raftctl append journal started"],
         ["txn"] = ["raftctl txn transfer.json"],
         ["table"] = ["raftctl table list"],
         ["table create"] = ["raftctl table create users -c name:string -c logins:number=0", "raftctl table create kv --max-bytes 1073741824 --or-change", "raftctl table create carts --leaderless"],

@@ -145,6 +145,23 @@ public readonly record struct RowAddress
             result.GetProperty("value").ToString(), result.GetProperty("revision").GetInt64(), result.GetProperty("version").GetInt64()));
     }
 
+    /// <summary>Adds bytes to the end of a row of <c>kv</c>, and makes a missing row. The row keeps its lease and its content type.</summary>
+    /// <param name="value">The bytes.</param>
+    /// <param name="contentType">The media type of a row that is made; null for none.</param>
+    public Operation<WrittenRow> Append(ReadOnlyMemory<byte> value, string? contentType = null)
+    {
+        var write = new Action<Utf8JsonWriter>(Write);
+        return new("append", writer =>
+        {
+            write(writer);
+            writer.WriteBase64String("value64", value.Span);
+            if (HeaderText.OrNone(contentType, "The content type") is { } type)
+            {
+                writer.WriteString("contentType", type);
+            }
+        }, static result => result.Deserialize(ClientJson.Default.WrittenRow)!);
+    }
+
     internal void Write(Utf8JsonWriter writer)
     {
         writer.WriteString("table", Table);

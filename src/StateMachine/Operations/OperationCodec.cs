@@ -23,6 +23,7 @@ internal enum OperationKind : byte
     Choose = 41,
     LongRange = 42,
     Raise = 43,
+    Append = 44,
 }
 
 /// <summary>An operation in an entry: its kind, then its own bytes, which docs/formats/entry.md lists.</summary>
@@ -56,6 +57,7 @@ internal static class OperationCodec
         OperationKind.Choose => Operation.Choose.Read(ref reader),
         OperationKind.LongRange => Operation.Range.Read(ref reader, isLong: true),
         OperationKind.Raise => Operation.Compact.Read(ref reader, raises: true),
+        OperationKind.Append => Operation.Append.Read(ref reader),
         _ => Unknown(ref reader),
     };
 

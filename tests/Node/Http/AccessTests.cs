@@ -135,6 +135,8 @@ public sealed partial class AccessTests : IDisposable
         { "POST", "/v1/txn", """{"else":[{"op":"deleteRange","prefix":"ap"}]}""", false },
         { "POST", "/v1/txn", """{"then":[{"op":"range"}]}""", false },
         { "POST", "/v1/txn", """{"then":[{"op":"put","value":"makes a key"}]}""", false },
+        { "POST", "/v1/txn", """{"then":[{"op":"append","key":"app/a","value":"1"}]}""", true },
+        { "POST", "/v1/batch", """{"items":[{"op":"append","key":"other","value":"1"}]}""", false },
         { "POST", "/v1/txn", """{"then":[{"op":"\u0070ut","t\u0061ble":"users","key":"app/a","value":{}}]}""", false },
         { "POST", "/v1/batch", """{"items":[{"op":"put","key":"app/b","value":"1"},{"then":[{"op":"delete","key":"app/b"}]}]}""", true },
         { "POST", "/v1/batch", """{"items":[{"op":"put","key":"app/b","value":"1"},{"op":"delete","key":"b"}]}""", false },

@@ -18,6 +18,7 @@ internal sealed record OperationForm(string Name, OperationEffect Effect, Func<O
         new("range", OperationEffect.Reads, RangeInput.Read),
         new("patch", OperationEffect.WritesRow, MergePatchInput.Read),
         new("add", OperationEffect.WritesRow, AddInput.Read),
+        new("append", OperationEffect.WritesRow, AppendInput.Read),
     ];
 
     /// <summary>Takes the member <c>op</c>; null when it names none.</summary>

@@ -1,0 +1,74 @@
+using System.Text;
+using System.Text.Json;
+
+namespace RaftCluster.StateMachine;
+
+public abstract partial record Operation
+{
+    /// <summary>Adds bytes to the end of a value, and makes a row that is missing. The row keeps its lease and its content type.</summary>
+    /// <param name="Table">The table's name.</param>
+    /// <param name="Key">1 to 1,572,864 bytes.</param>
+    /// <param name="Value">The bytes to add.</param>
+    /// <param name="ContentType">The media type of a row that it makes; null for none.</param>
+    /// <param name="Longest">How long the value may become. The entry has the leader's limit, so that all replicas decide alike.</param>
+    public sealed record Append(string Table, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, string? ContentType, int Longest)
+        : Operation(Table)
+    {
+        internal override OperationKind Kind => OperationKind.Append;
+
+        internal override string Label => "append";
+
+        internal override byte Format => 4;
+
+        internal override bool Grows => true;
+
+        /// <inheritdoc/>
+        public override TouchedKeys[] Touches() => [TouchedKeys.Row(Table, Key, writes: true)];
+
+        internal static Append Read(scoped ref SpanReader reader)
+        {
+            var (table, key) = (reader.ReadTable(), reader.ReadKey());
+            var contentType = reader.Utf8Slice(reader.U8("content type length"), "content type");
+            var longest = reader.U32("longest value");
+            reader.Require(longest <= Transaction.MaximumMadeValueLength, "longest value is beyond its limit");
+            return new Append(table, key, reader.LongBytes("value"), contentType.IsEmpty ? null : Encoding.UTF8.GetString(contentType), (int)longest);
+        }
+
+        internal override void Write(ByteWriter writer)
+        {
+            Invariant.Holds(Longest is >= 0 and <= Transaction.MaximumMadeValueLength, "the longest value is within its limit");
+            writer.WriteTable(Table);
+            writer.WriteKey(Key.Span);
+            writer.TinyText(ContentType, EntryCodec.MaximumContentTypeLength, "a content type is within its limit");
+            writer.U32((uint)Longest);
+            writer.LongBytes(Value.Span);
+        }
+
+        internal override OperationResult? Evaluate(in OperationContext context)
+        {
+            var row = context.Rows.Find(Table, Key.Span);
+            var before = row?.Value ?? default;
+            var length = before.Length + Value.Length;
+            if (length > Longest)
+            {
+                return context.Fail(FailureKind.ResultTooLarge, $"the row's value would have {length} bytes, and may have {Longest}");
+            }
+
+            byte[] value = [.. before.Span, .. Value.Span];
+            var (contentType, lease) = row is null ? (ContentType, 0) : (row.ContentType, row.Lease);
+            return new OperationResult.Written(Key, context.Rows.Put(Table, Key.Span, contentType, value, lease), lease);
+        }
+
+        private protected override string Details() => $"{ShowRow(Key)} ({Value.Length} bytes)";
+
+        private protected override void WriteDetails(Utf8JsonWriter json)
+        {
+            WriteRow(json, Key);
+            json.WriteNumber("valueLength", Value.Length);
+            if (ContentType is not null)
+            {
+                json.WriteString("contentType", ContentType);
+            }
+        }
+    }
+}
