@@ -1,5 +1,7 @@
 using RaftCluster.Node;
 using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Faults;
+using RaftCluster.Node.Host;
 using RaftCluster.Node.LogTool;
 using RaftCluster.Node.Offline;
 using RaftCluster.Node.Supervision;

@@ -32,7 +32,7 @@ internal ref struct ChangeReader
 
     public uint Count { get; }
 
-    public ChangeOperation Operation { get; private set; }
+    public ChangeOperation Kind { get; private set; }
 
     public ReadOnlySpan<byte> Table { get; private set; }
 
@@ -61,11 +61,11 @@ internal ref struct ChangeReader
             return false;
         }
 
-        Operation = (ChangeOperation)_reader.U8("operation");
-        _reader.Require(Operation is >= ChangeOperation.Insert and <= ChangeOperation.Clear, "operation is unknown");
+        Kind = (ChangeOperation)_reader.U8("operation");
+        _reader.Require(Kind is >= ChangeOperation.Insert and <= ChangeOperation.Clear, "operation is unknown");
         Table = _reader.Slice(_reader.U8("table length"), "table");
         Key = _reader.Key("key");
-        if (Operation == ChangeOperation.Clear)
+        if (Kind == ChangeOperation.Clear)
         {
             End = _reader.Key("end");
             Size = new TableSize(_reader.I64("rows"), _reader.I64("bytes"));

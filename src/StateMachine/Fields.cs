@@ -10,7 +10,7 @@ internal static class Fields
     public static void WriteTable(this ByteWriter writer, string table)
     {
         Invariant.Holds(table.Length >= 1, "a table has a name");
-        writer.TinyText(table, EntryCodec.MaximumTableLength, "a table's name is within its limits");
+        writer.TinyText(table, FieldLimits.MaximumTableLength, "a table's name is within its limits");
     }
 
     public static string ReadTable(this scoped ref SpanReader reader) => Encoding.UTF8.GetString(reader.ReadTableBytes());
@@ -18,7 +18,7 @@ internal static class Fields
     public static ReadOnlySpan<byte> ReadTableBytes(this scoped ref SpanReader reader)
     {
         var table = reader.Utf8Slice(reader.U8("table length"), "table");
-        reader.Require(table.Length is >= 1 and <= EntryCodec.MaximumTableLength, "table is beyond its limits");
+        reader.Require(table.Length is >= 1 and <= FieldLimits.MaximumTableLength, "table is beyond its limits");
         return table;
     }
 
@@ -37,9 +37,9 @@ internal static class Fields
     }
 
     public static void WriteColumn(this ByteWriter writer, string column) =>
-        writer.Text(column, EntryCodec.MaximumColumnLength, "a column's name is within its limit");
+        writer.Text(column, FieldLimits.MaximumColumnLength, "a column's name is within its limit");
 
-    public static string ReadColumn(this scoped ref SpanReader reader) => reader.Text(EntryCodec.MaximumColumnLength, "column");
+    public static string ReadColumn(this scoped ref SpanReader reader) => reader.Text(FieldLimits.MaximumColumnLength, "column");
 
     public static void WriteFlags(this ByteWriter writer, bool first, bool second = false, bool third = false) =>
         writer.U8((byte)((first ? 1 : 0) | (second ? 2 : 0) | (third ? 4 : 0)));
@@ -67,25 +67,25 @@ internal static class Fields
     public static void WriteLockName(this ByteWriter writer, string name)
     {
         Invariant.Holds(name.Length >= 1, NameLimit);
-        writer.Text(name, EntryCodec.MaximumKeyLength, NameLimit);
+        writer.Text(name, FieldLimits.MaximumKeyLength, NameLimit);
     }
 
     public static string ReadLockName(this scoped ref SpanReader reader)
     {
-        var name = reader.Text(EntryCodec.MaximumKeyLength, "lock name");
+        var name = reader.Text(FieldLimits.MaximumKeyLength, "lock name");
         reader.Require(name.Length >= 1, "lock name is empty");
         return name;
     }
 
     public static void WriteOwner(this ByteWriter writer, string owner) =>
-        writer.Text(owner, EntryCodec.MaximumOwnerLength, "an owner is within its limit");
+        writer.Text(owner, FieldLimits.MaximumOwnerLength, "an owner is within its limit");
 
-    public static string ReadOwner(this scoped ref SpanReader reader) => reader.Text(EntryCodec.MaximumOwnerLength, "owner");
+    public static string ReadOwner(this scoped ref SpanReader reader) => reader.Text(FieldLimits.MaximumOwnerLength, "owner");
 
     public static void WriteRow(this ByteWriter writer, Row row)
     {
         writer.WriteKey(row.Key.Span);
-        writer.TinyText(row.ContentType, EntryCodec.MaximumContentTypeLength, "a content type is within its limit");
+        writer.TinyText(row.ContentType, FieldLimits.MaximumContentTypeLength, "a content type is within its limit");
         writer.WriteNumbers(row.Revision, row.Created, row.Version, row.Lease);
         writer.LongBytes(row.Value.Span);
     }
@@ -115,5 +115,5 @@ internal static class Fields
     }
 
     /// <summary>What may be empty is a bound, and may be the first one behind the longest key.</summary>
-    private static int LongestOf(int least) => least == 0 ? EntryCodec.LongestBound : EntryCodec.LongestKey;
+    private static int LongestOf(int least) => least == 0 ? FieldLimits.LongestBound : FieldLimits.LongestKey;
 }

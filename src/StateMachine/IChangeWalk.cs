@@ -8,7 +8,7 @@ namespace RaftCluster.StateMachine;
 /// <code>
 /// while (walk.NextTransaction())
 /// {
-///     while (walk.NextChange()) { … walk.Operation, walk.Key, walk.ReadAfter() … }
+///     while (walk.NextChange()) { … walk.Kind, walk.Key, walk.ReadAfter() … }
 /// }
 /// </code>
 /// </example>
@@ -36,7 +36,7 @@ public interface IChangeWalk : IDisposable
     int Length { get; }
 
     /// <summary>What the change did.</summary>
-    ChangeOperation Operation { get; }
+    ChangeOperation Kind { get; }
 
     /// <summary>The name of the row's table, in UTF-8; valid until the next move.</summary>
     ReadOnlySpan<byte> Table { get; }

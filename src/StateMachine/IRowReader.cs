@@ -1,5 +1,3 @@
-using RaftCluster.StateMachine.Replay;
-
 namespace RaftCluster.StateMachine;
 
 /// <summary>

@@ -1,4 +1,5 @@
 using System.Xml.Linq;
+using Microsoft.AspNetCore.Http;
 
 namespace RaftCluster.Tests.Architecture;
 
@@ -17,7 +18,8 @@ public sealed class ArrowTests
     public static TheoryData<string, string[]> References => new()
     {
         { "src/StateMachine/RaftCluster.StateMachine.csproj", [] },
-        { "src/Node/RaftCluster.Node.csproj", ["RaftCluster.StateMachine"] },
+        { "src/Consensus/RaftCluster.Consensus.csproj", ["RaftCluster.StateMachine"] },
+        { "src/Node/RaftCluster.Node.csproj", ["RaftCluster.StateMachine", "RaftCluster.Consensus"] },
         { "src/Client/RaftCluster.Client.csproj", [] },
         { "src/Cli/RaftCluster.Cli.csproj", ["RaftCluster.Client"] },
         { "bench/RaftCluster.Bench.csproj", [] },
@@ -27,7 +29,7 @@ public sealed class ArrowTests
     };
 
     [Theory]
-    [InlineData("DotNext", "src/Node/Consensus/")]
+    [InlineData("DotNext", "src/Consensus/")]
     [InlineData("RocksApi", "src/StateMachine/Storage/")]
     [InlineData("Prometheus", "src/Node/Metrics/")]
     [InlineData("OpenTelemetry", "src/Node/Tracing/")]
@@ -37,6 +39,50 @@ public sealed class ArrowTests
 
         Assert.NotEmpty(knowing);
         Assert.All(knowing, path => Assert.StartsWith(folder, path, StringComparison.Ordinal));
+    }
+
+    [Theory, InlineData("src/StateMachine"), InlineData("src/Node")]
+    public void Table_of_layers_has_one_row_for_each_folder(string project) => Assert.Equal(
+        Repository.Sources(project).Select(Layers.FolderOf).Distinct().Order(StringComparer.Ordinal),
+        Layers.Read(project).Select(layer => layer.Folder).Order(StringComparer.Ordinal));
+
+    [Theory, InlineData("src/StateMachine"), InlineData("src/Node")]
+    public void Folder_uses_only_those_above_it_in_the_table(string project)
+    {
+        var order = Layers.Read(project).ConvertAll(layer => layer.Folder);
+        var uses = Layers.Uses([.. Repository.Sources(project)]).ToList();
+
+        Assert.NotEmpty(uses);
+        Assert.All(uses, use => Assert.True(
+            order.IndexOf(use.Folder) < order.IndexOf(Layers.FolderOf(use.By)), $"{use.By.Path} uses {use.Type} of {use.Folder}"));
+    }
+
+    [Theory]
+    [InlineData("using N.High;\nnamespace N.Low;\nclass A(Thing thing);", true)]
+    [InlineData("namespace N.Low;\nclass A(High.Thing thing);", true)]
+    [InlineData("namespace N.Low;\nclass A { int Thing; }", false)]
+    [InlineData("using N.High;\nnamespace N.Low;\nclass A { int B => other.Thing; }", false)]
+    public void Use_of_a_type_is_found_where_the_compiler_sees_it(string text, bool isUse) => Assert.Equal(
+        isUse, Layers.Uses([new("src/N/Low/A.cs", text), new("src/N/High/Thing.cs", "namespace N.High;\nclass Thing;")]).Any());
+
+    [Fact]
+    public void AspNetCore_is_used_by_exactly_the_folders_that_the_table_marks()
+    {
+        // The web SDK imports this namespace into every file, so a search for usings would miss its types.
+        Type[] samples = [typeof(HttpContext), typeof(IHeaderDictionary), typeof(DefaultHttpContext)];
+        var names = samples.SelectMany(sample => sample.Assembly.GetExportedTypes())
+            .Where(type => type.Namespace == typeof(HttpContext).Namespace && !type.IsNested)
+            .Select(type => type.Name)
+            // Others have a property of this name.
+            .Except([nameof(Endpoint)])
+            .Append("AspNetCore")
+            .ToHashSet();
+
+        var users = Repository.Sources("src/Node").Where(source => Layers.Names(source).Any(name => names.Contains(name.Word)));
+
+        Assert.Equal(
+            string.Join(' ', Layers.Read("src/Node").Where(layer => layer.UsesAspNetCore).Select(layer => layer.Folder).Order(StringComparer.Ordinal)),
+            string.Join(' ', users.Select(Layers.FolderOf).Distinct().Order(StringComparer.Ordinal)));
     }
 
     [Theory, MemberData(nameof(References))]

@@ -161,7 +161,7 @@ public sealed class FeedLogTests : ClusterTests
             {
                 var (before, after) = (walk.ReadBefore(), walk.ReadAfter());
                 changes.Add(Describe(
-                    walk.Operation.ToString(), Encoding.UTF8.GetString(walk.Table), Encoding.UTF8.GetString(walk.Key), before?.Value, after?.Value, (after ?? before)!.Lease));
+                    walk.Kind.ToString(), Encoding.UTF8.GetString(walk.Table), Encoding.UTF8.GetString(walk.Key), before?.Value, after?.Value, (after ?? before)!.Lease));
             }
 
             events.Add($"{walk.Revision} of term {walk.Term}, index {walk.Index}: {string.Join("; ", changes)}");

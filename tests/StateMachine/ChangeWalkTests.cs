@@ -163,7 +163,7 @@ public sealed class ChangeWalkTests : IDisposable
             {
                 var (before, after) = (walk.ReadBefore(), walk.ReadAfter());
                 changes.Add(
-                    $"{Text(walk.Table.ToArray())}/{Text(walk.Key.ToArray())} {walk.Operation.ToString().ToLowerInvariant()} "
+                    $"{Text(walk.Table.ToArray())}/{Text(walk.Key.ToArray())} {walk.Kind.ToString().ToLowerInvariant()} "
                     + $"{(before is null ? "-" : Describe(before))} > {(after is null ? "-" : Describe(after))}");
             }
 

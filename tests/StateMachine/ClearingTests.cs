@@ -132,14 +132,14 @@ public sealed class ClearingTests : IDisposable
                 replay.Begin(new RecordedTransaction(walk.Revision, walk.Term, walk.Index, walk.Time));
                 while (walk.NextChange())
                 {
-                    if (walk.Operation == ChangeOperation.Clear)
+                    if (walk.Kind == ChangeOperation.Clear)
                     {
                         replay.Clear(walk.Table.ToArray(), new KeyRange(walk.Key.ToArray(), walk.End.ToArray()), walk.Size);
                     }
                     else
                     {
                         var after = walk.ReadAfter()!;
-                        replay.Write(walk.Operation, walk.Table.ToArray(), walk.Key.ToArray(), new RecordedVersion(after.Created, after.Version, 0), [], after.Value.Span);
+                        replay.Write(walk.Kind, walk.Table.ToArray(), walk.Key.ToArray(), new RecordedVersion(after.Created, after.Version, 0), [], after.Value.Span);
                     }
                 }
 
@@ -271,7 +271,7 @@ public sealed class ClearingTests : IDisposable
             var changes = new List<string>();
             while (walk.NextChange())
             {
-                changes.Add($"{Text(walk.Key.ToArray())} {walk.Operation} {Describe(walk.Revision > rows.OldestRevision ? walk.ReadBefore() : null)} > {Describe(walk.ReadAfter())}");
+                changes.Add($"{Text(walk.Key.ToArray())} {walk.Kind} {Describe(walk.Revision > rows.OldestRevision ? walk.ReadBefore() : null)} > {Describe(walk.ReadAfter())}");
                 place = changes.Count == 1 ? walk.Place : place;
             }
 

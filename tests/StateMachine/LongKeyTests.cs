@@ -7,7 +7,7 @@ namespace RaftCluster.Tests.StateMachine;
 /// <summary>Keys of more than 1,024 bytes, which only entries of format 4 have, through all that the store keeps of them.</summary>
 public sealed class LongKeyTests
 {
-    private static readonly int[] _lengths = [1025, 65_534, 65_535, 70_000, EntryCodec.LongestKey];
+    private static readonly int[] _lengths = [1025, 65_534, 65_535, 70_000, FieldLimits.LongestKey];
 
     [Fact]
     public void An_entry_with_one_takes_format_4_and_any_other_the_format_that_it_had()
@@ -26,7 +26,7 @@ public sealed class LongKeyTests
             key => EntryCodec.EncodeTransaction(new Transaction([], [Condition.OnNumber("kv", key, ConditionSubject.Version, Comparison.Equal, 1)], [], []))])
         {
             Assert.InRange(EntryCodec.FormatOf(of(usual)), 1, 2);
-            Assert.Equal(EntryCodec.FormatOfLongKeys, EntryCodec.FormatOf(of(longer)));
+            Assert.Equal(EntryFormats.OfLongKeys, EntryCodec.FormatOf(of(longer)));
             Assert.Equal(4, EntryCodec.FormatOf(EncodeFramed(of(longer))));
         }
 

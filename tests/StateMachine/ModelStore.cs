@@ -4,7 +4,6 @@ using System.Text;
 using System.Text.Json.Nodes;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Idempotency;
-using RaftCluster.StateMachine.Replay;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Tests.StateMachine;

@@ -29,7 +29,7 @@ internal sealed class ModelWalk(ModelChanges[] all, int offset) : IChangeWalk
 
     public int Length => Here.Changes.Length;
 
-    public ChangeOperation Operation => (Change.Before, Change.After) switch
+    public ChangeOperation Kind => (Change.Before, Change.After) switch
     {
         (null, _) => ChangeOperation.Insert,
         (_, null) => ChangeOperation.Delete,

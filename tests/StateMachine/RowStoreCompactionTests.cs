@@ -188,7 +188,7 @@ public sealed class RowStoreCompactionTests : IDisposable
     public void A_raise_takes_the_latest_format_and_stands_alone()
     {
         var raise = EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Compact(41, Raises: true)));
-        Assert.Equal(EntryCodec.FormatOfChoices, EntryCodec.FormatOf(raise));
+        Assert.Equal(EntryFormats.OfChoices, EntryCodec.FormatOf(raise));
         var reader = EntryCodec.ReadTransactions(EntryCodec.ComposeEntry(new RequestId(1, 2), 3, raise));
         Assert.True(reader.Next(out var transaction));
         Assert.Equal(new Operation.Compact(41, Raises: true), Assert.Single(transaction.Transaction!.Then));
@@ -227,7 +227,7 @@ public sealed class RowStoreCompactionTests : IDisposable
         {
             while (walk.NextChange())
             {
-                lines.Add((walk.Revision, $"{walk.Operation} {Describe(walk.ReadBefore())} -> {Describe(walk.ReadAfter())}"));
+                lines.Add((walk.Revision, $"{walk.Kind} {Describe(walk.ReadBefore())} -> {Describe(walk.ReadAfter())}"));
             }
         }
 
@@ -251,7 +251,7 @@ public sealed class RowStoreCompactionTests : IDisposable
                     var rowKey = new byte[RowKey.UsualLength];
                     var group = new byte[HistoryKey.UsualLength];
                     var length = HistoryKey.WriteGroup(group, rowKey.AsSpan(0, RowKey.Write(rowKey, record.Table, record.Key)));
-                    foreach (var kept in record.Operation switch
+                    foreach (var kept in record.Kind switch
                     {
                         ChangeOperation.Insert => [],
                         ChangeOperation.Update => [record.Previous],

@@ -52,7 +52,7 @@ public sealed class StoreFormatTests : IDisposable
                 Math.Sign(left.AsSpan().SequenceCompareTo(right)),
                 Math.Sign(groups[0].AsSpan().SequenceCompareTo(groups[1])));
             Assert.True(left.AsSpan().SequenceEqual(right) || !groups[0].AsSpan().StartsWith(groups[1]));
-            var key = new byte[EntryCodec.MaximumKeyLength];
+            var key = new byte[FieldLimits.MaximumKeyLength];
             Assert.Equal(left, key[..HistoryKey.ReadKey(key, groups[0])]);
         }, iter: 5_000);
     }

@@ -3,8 +3,8 @@ using System.Globalization;
 using System.Security.Cryptography;
 using System.Text.Json;
 using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Tables;
-using RaftCluster.Node.Tracing;
 
 namespace RaftCluster.Node.Auditing;
 
@@ -20,9 +20,6 @@ internal sealed class AuditLog(string path, long size, string node, TimeProvider
 {
     /// <summary>What the file is called when nobody says otherwise; it is in the data folder then.</summary>
     public const string FileName = "audit.jsonl";
-
-    /// <summary>How large the file may become when nobody says otherwise.</summary>
-    public const long DefaultSize = 16 << 20;
 
     private readonly AuditFile _file = new(System.IO.Path.GetFullPath(path), size);
     private readonly SemaphoreSlim _turn = new(1, 1);
@@ -42,7 +39,7 @@ internal sealed class AuditLog(string path, long size, string node, TimeProvider
 
     /// <summary>The log of a data folder that no node uses.</summary>
     public static AuditLog Of(string folder, string node) =>
-        new(System.IO.Path.Combine(folder, FileName), DefaultSize, node, TimeProvider.System);
+        new(System.IO.Path.Combine(folder, FileName), NodeOptions.DefaultAuditSize, node, TimeProvider.System);
 
     /// <summary>Writes that an action is asked for.</summary>
     /// <param name="action">The action.</param>

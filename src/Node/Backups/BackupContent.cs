@@ -51,13 +51,13 @@ internal static class BackupContent
                 encoder.Add(new RecordedTransaction(walk.Revision, walk.Term, walk.Index, walk.Time), walk.Count);
                 while (walk.NextChange())
                 {
-                    if (walk.Operation == ChangeOperation.Clear)
+                    if (walk.Kind == ChangeOperation.Clear)
                     {
                         encoder.Add(walk.Table, walk.Key, walk.End, walk.Size);
                     }
                     else
                     {
-                        encoder.Add(walk.Operation, walk.Table, walk.Key, walk.ReadAfter());
+                        encoder.Add(walk.Kind, walk.Table, walk.Key, walk.ReadAfter());
                     }
 
                     await SendAsync(writer, encoder, token).ConfigureAwait(false);

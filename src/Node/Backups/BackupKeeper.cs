@@ -1,6 +1,7 @@
 using RaftCluster.Node.Auditing;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Faults;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Backups;

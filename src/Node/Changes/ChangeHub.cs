@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Diagnosis;
+using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 
@@ -336,7 +336,7 @@ internal sealed class ChangeHub : IAsyncDisposable
         {
             while (walk.NextChange())
             {
-                _interests.Find(walk.Operation, walk.Table, walk.Key, _found);
+                _interests.Find(walk.Kind, walk.Table, walk.Key, _found);
                 if (_found.Count >= 2 * _interests.Count)
                 {
                     // A range of many rows finds the same readers again and again.

@@ -41,7 +41,7 @@ internal sealed class ChangeJson : IDisposable
     public void WriteChange(IBufferWriter<byte> output, IChangeWalk walk)
     {
         var (before, after) = (walk.ReadBefore(), walk.ReadAfter());
-        Begin(output, NameOf(walk.Operation), walk.Table, walk.Key);
+        Begin(output, NameOf(walk.Kind), walk.Table, walk.Key);
         WriteVersion("before"u8, walk.Table, before);
         WriteVersion("after"u8, walk.Table, after);
         WriteLease(after ?? before);

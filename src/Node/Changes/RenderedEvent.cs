@@ -80,13 +80,13 @@ internal sealed class RenderedEvent
     }
 
     private bool Wants(ChangeFilter filter, in Piece piece) => filter.Wants(
-        piece.Operation,
+        piece.Kind,
         _names.AsSpan(piece.Name, piece.TableLength),
         _names.AsSpan(piece.Name + piece.TableLength, piece.KeyLength));
 
     /// <summary>Where a change stands in the event, and its row's table and key among the names.</summary>
     private readonly record struct Piece(
-        ChangeOperation Operation, byte TableLength, ushort KeyLength, int Name, int Start, int Length);
+        ChangeOperation Kind, byte TableLength, ushort KeyLength, int Name, int Start, int Length);
 
     /// <summary>Makes events, one after the other. For one thread.</summary>
     /// <param name="mark">What stands behind a revision in a cursor.</param>
@@ -147,7 +147,7 @@ internal sealed class RenderedEvent
             _names.Write(walk.Table);
             _names.Write(walk.Key);
             _pieces.Add(new Piece(
-                walk.Operation, (byte)walk.Table.Length, (ushort)walk.Key.Length, name, start, _framed.WrittenCount - start));
+                walk.Kind, (byte)walk.Table.Length, (ushort)walk.Key.Length, name, start, _framed.WrittenCount - start));
         }
 
         private void Clear()

@@ -68,7 +68,7 @@ internal sealed class StoredEvents(ChangeFilter filter) : IDisposable
     {
         while (walk.NextChange())
         {
-            if (filter.Wants(walk.Operation, walk.Table, walk.Key))
+            if (filter.Wants(walk.Kind, walk.Table, walk.Key))
             {
                 if (_open is null)
                 {

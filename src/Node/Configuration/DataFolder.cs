@@ -1,4 +1,5 @@
 using System.Globalization;
+using RaftCluster.Node.Faults;
 using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Configuration;

@@ -199,7 +199,10 @@ public sealed record NodeOptions
     public string? AuditLog { get; init; }
 
     /// <summary>At how many bytes a new file is begun; nine full ones stay.</summary>
-    public long AuditSize { get; init; } = Auditing.AuditLog.DefaultSize;
+    public long AuditSize { get; init; } = DefaultAuditSize;
+
+    /// <summary>The <see cref="AuditSize"/> when none is stated.</summary>
+    public const long DefaultAuditSize = 16 << 20;
 
     /// <summary>Where traces are sent, and which; null for nowhere.</summary>
     public OtlpOptions? Otlp { get; init; }

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Net;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Security;
 
 namespace RaftCluster.Node.Configuration;
 

@@ -1,5 +1,6 @@
 using System.Collections;
 using System.Text.Json;
+using RaftCluster.Node.Faults;
 using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Configuration;

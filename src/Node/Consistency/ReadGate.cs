@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Consistency;
 /// The only way to a row: holds a read until this copy is as fresh as the reader asks. The view must be taken
 /// after the gate opened; one taken before may lack what the gate waited for.
 /// </summary>
-public sealed class ReadGate(IConsensus consensus, IStateMachine store, Freshness freshness)
+public sealed class ReadGate(IReadIndex consensus, IStateMachine store, Freshness freshness)
 {
     /// <summary>Waits until the copy is fresh enough.</summary>
     /// <param name="terms">What the reader asks for.</param>

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Metrics;
 
 namespace RaftCluster.Node.Diagnosis;

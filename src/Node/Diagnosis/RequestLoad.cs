@@ -1,3 +1,5 @@
+using RaftCluster.Node.Consensus.Telemetry;
+
 namespace RaftCluster.Node.Diagnosis;
 
 /// <summary>

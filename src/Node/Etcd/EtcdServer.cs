@@ -3,6 +3,7 @@ using RaftCluster.Node.Etcd.Access;
 using RaftCluster.Node.Etcd.Upkeep;
 using RaftCluster.Node.Etcd.Wire;
 using RaftCluster.Node.Http;
+using RaftCluster.Node.Rpc;
 
 namespace RaftCluster.Node.Etcd;
 

@@ -1,6 +1,9 @@
+using System.Net.Sockets;
 using Google.Protobuf;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Etcd.Wire;
+using RaftCluster.Node.Http.Access;
+using RaftCluster.Node.Rpc;
 
 namespace RaftCluster.Node.Etcd;
 
@@ -42,7 +45,7 @@ internal sealed class LeaderCalls(Http.Api api)
                 leader = await api.Consensus.WaitForLeaderAsync(call.Deadline.Token);
                 if (leader.Id != api.Options.Node)
                 {
-                    var (message, status) = await api.Forwarder.CallAsync(
+                    var (message, status) = await CallAsync(
                         leader, method, request.ToByteArray(), call.Shown, call.Deadline.LeftForLeader, call.Deadline.Token);
                     if (status != EtcdStatus.NotLeader)
                     {
@@ -56,6 +59,35 @@ internal sealed class LeaderCalls(Http.Api api)
             {
                 return EtcdStatus.NoLeader;
             }
+        }
+    }
+
+    /// <summary>Sends a gRPC call with one message on, as its client would.</summary>
+    /// <param name="leader">Who is to answer.</param>
+    /// <param name="method">The method's path.</param>
+    /// <param name="message">The message.</param>
+    /// <param name="shown">By what the client says who it is.</param>
+    /// <param name="wait">How long the leader may take.</param>
+    /// <param name="cancellation">Cancelled when the caller waits no longer.</param>
+    /// <returns>The answer's message, or null with the reason.</returns>
+    private async ValueTask<(ReadOnlyMemory<byte>? Message, EtcdStatus Status)> CallAsync(
+        Member leader, string method, ReadOnlyMemory<byte> message, Credentials shown, TimeSpan wait, CancellationToken cancellation)
+    {
+        using var request = api.Forwarder.PostTo(leader, method, shown);
+        request.Content = new ByteArrayContent(GrpcFrames.Frame(message.Span));
+        request.Content.Headers.TryAddWithoutValidation("Content-Type", GrpcStream.ContentType);
+        request.Headers.TryAddWithoutValidation("TE", "trailers");
+        request.Headers.TryAddWithoutValidation(GrpcStream.Timeout, GrpcStream.ShowTimeout(wait));
+        try
+        {
+            using var answer = await api.Forwarder.SendAsync(request, cancellation);
+            var body = await answer.Content.ReadAsByteArrayAsync(cancellation);
+            var status = GrpcStream.ReadStatus(answer);
+            return (status == EtcdStatus.Ok ? GrpcFrames.Unframe(body) : (ReadOnlyMemory<byte>?)null, status);
+        }
+        catch (Exception failed) when (failed is HttpRequestException or SocketException or IOException or OperationCanceledException)
+        {
+            return (null, EtcdStatus.TimedOut);
         }
     }
 }

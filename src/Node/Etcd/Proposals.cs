@@ -2,6 +2,7 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Etcd.Wire;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Retention;
+using RaftCluster.Node.Rpc;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Etcd;

@@ -5,12 +5,12 @@ using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Diagnosis;
-using RaftCluster.Node.Etcd;
 using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Leaderless;
 using RaftCluster.Node.Leases;
 using RaftCluster.Node.Sites;
 using RaftCluster.Node.Space;
+using RaftCluster.Node.Supervision;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
@@ -77,7 +77,7 @@ internal sealed class Api
     public required NodeDiagnosis Diagnosis { get; init; }
 
     /// <summary>Answers clients of etcd.</summary>
-    public EtcdServer Etcd => field ??= new EtcdServer(this);
+    public required IOtherProtocol Etcd { get; init; }
 
     /// <summary>The links to other clusters; null before there are any.</summary>
     public SiteKeeper? Sites { get; set; }

@@ -3,7 +3,7 @@ using System.Collections.Concurrent;
 using System.Net;
 using System.Text.Json;
 using RaftCluster.Node.Auditing;
-using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Faults;
 using RaftCluster.Node.Tables;
 using RaftCluster.Shared;
 

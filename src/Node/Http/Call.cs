@@ -3,11 +3,11 @@ using System.Globalization;
 using System.Text.Json;
 using Microsoft.AspNetCore.Http.Features;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Consistency;
-using RaftCluster.Node.Etcd.Wire;
 using RaftCluster.Node.Http.Access;
+using RaftCluster.Node.Rpc;
 using RaftCluster.Node.Tables;
-using RaftCluster.Node.Tracing;
 
 namespace RaftCluster.Node.Http;
 
@@ -33,7 +33,7 @@ internal sealed class Call(HttpContext http, Api api, RequestTarget target)
     public int Verb { get; set; } = -1;
 
     /// <summary>The method of an etcd client, and how it ended; null for a request of the HTTP API.</summary>
-    public (EtcdMethod Method, StatusCode Code)? Etcd { get; set; }
+    public (RpcMethod Method, StatusCode Code)? Etcd { get; set; }
 
     /// <summary>Who asks; null when nobody needs a token, or not for this.</summary>
     public Caller? Caller { get; set; }
@@ -199,9 +199,8 @@ internal sealed class Call(HttpContext http, Api api, RequestTarget target)
         }
 
         Refused = problem;
-        if (GrpcStream.Is(Request))
+        if (api.Etcd.TryRefuse(http, problem))
         {
-            GrpcStream.Refuse(http, problem);
             return default;
         }
 
@@ -343,7 +342,7 @@ internal sealed class Call(HttpContext http, Api api, RequestTarget target)
 
         json.WriteStartObject();
         json.WriteString("id", leader.Id);
-        json.WriteString("url", Configuration.Addresses.Show(leader.Url));
+        json.WriteString("url", Addresses.Show(leader.Url));
         json.WriteEndObject();
     }
 

@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using Microsoft.AspNetCore.Connections;
-using RaftCluster.Node.Tracing;
+using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 
@@ -16,11 +16,12 @@ internal sealed partial class Dispatcher(Api api)
     public const int LongestAddress = 16 << 10;
 
     private readonly bool _isLogged = api.Log.IsEnabled(LogLevel.Critical);
+    private readonly RouteMeters _meters = new(api.Diagnosis.Metrics);
 
     /// <summary>Answers a request.</summary>
     public Task InvokeAsync(HttpContext http)
     {
-        api.Diagnosis.Metrics.Http.Begin();
+        _meters.Begin();
         var begun = api.Time.GetTimestamp();
         var span = NodeTrace.BeginRequest(http.Request.Headers, _isLogged);
         var call = new Call(http, api, Call.TargetOf(http));
@@ -76,8 +77,7 @@ internal sealed partial class Dispatcher(Api api)
     {
         RequestSpan.End(call, span);
         var took = api.Time.GetElapsedTime(begun);
-        api.Diagnosis.Metrics.Http.End(call, took);
-        api.Diagnosis.Metrics.Etcd.End(call, took);
+        _meters.End(call, took);
         if (isLoad)
         {
             call.NoteLoad(took);

@@ -59,7 +59,7 @@ internal readonly record struct EntityTags(bool Any, ImmutableArray<long> Strong
             }
 
             text = text[(end + 2)..].TrimStart(" \t");
-            if (++count > EntryCodec.MaximumRevisions)
+            if (++count > FieldLimits.MaximumRevisions)
             {
                 return false;
             }

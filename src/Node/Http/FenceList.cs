@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Http;
 internal static class FenceList
 {
     /// <summary>The longest name of a lock, in bytes of UTF-8: that of a key.</summary>
-    private const int LongestName = EntryCodec.MaximumKeyLength;
+    private const int LongestName = FieldLimits.MaximumKeyLength;
 
     /// <summary>Reads a list.</summary>
     /// <param name="field">What it is called in the request.</param>

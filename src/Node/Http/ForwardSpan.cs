@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Tracing;
+using RaftCluster.Node.Consensus.Telemetry;
+using RaftCluster.Node.Routing;
 
 namespace RaftCluster.Node.Http;
 

@@ -3,25 +3,12 @@ using System.Net.Sockets;
 using Microsoft.Extensions.Primitives;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Etcd.Wire;
+using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Http.Access;
+using RaftCluster.Node.Routing;
 using RaftCluster.Node.Security;
-using RaftCluster.Node.Tracing;
 
 namespace RaftCluster.Node.Http;
-
-/// <summary>What became of a request that was sent to the leader.</summary>
-internal enum Forwarded
-{
-    /// <summary>The leader answered, and its answer went on to the client.</summary>
-    Answered,
-
-    /// <summary>Certainly nothing was done: it could not be sent, or was refused by a node that does not lead.</summary>
-    NothingDone,
-
-    /// <summary>It was sent and no answer came.</summary>
-    Unknown,
-}
 
 /// <summary>Sends requests on to the leader over pooled HTTP/2 connections, and hands its answers back.</summary>
 internal sealed class Forwarder : IDisposable
@@ -147,26 +134,17 @@ internal sealed class Forwarder : IDisposable
         return await answer.Content.ReadAsByteArrayAsync(limit);
     }
 
-    /// <summary>Sends a gRPC call with one message on, as its client would.</summary>
+    /// <summary>Makes a POST to the leader on a client's behalf, for another protocol to fill in.</summary>
     /// <param name="leader">Who is to answer.</param>
-    /// <param name="method">The method's path.</param>
-    /// <param name="message">The message.</param>
+    /// <param name="path">The path.</param>
     /// <param name="shown">By what the client says who it is.</param>
-    /// <param name="wait">How long the leader may take.</param>
-    /// <param name="cancellation">Cancelled when the caller waits no longer.</param>
-    /// <returns>The answer's message, or null with the reason.</returns>
-    public async ValueTask<(ReadOnlyMemory<byte>? Message, EtcdStatus Status)> CallAsync(
-        Member leader, string method, ReadOnlyMemory<byte> message, Credentials shown, TimeSpan wait, CancellationToken cancellation)
+    public HttpRequestMessage PostTo(Member leader, string path, Credentials shown)
     {
-        using var request = new HttpRequestMessage(HttpMethod.Post, new Uri(Addresses.Show(_security.AddressOf(leader.Url)) + method, _verbatim))
+        var request = new HttpRequestMessage(HttpMethod.Post, new Uri(Addresses.Show(_security.AddressOf(leader.Url)) + path, _verbatim))
         {
             Version = HttpVersion.Version20,
             VersionPolicy = HttpVersionPolicy.RequestVersionExact,
-            Content = new ByteArrayContent(GrpcFrames.Frame(message.Span)),
         };
-        request.Content.Headers.TryAddWithoutValidation("Content-Type", GrpcStream.ContentType);
-        request.Headers.TryAddWithoutValidation("TE", "trailers");
-        request.Headers.TryAddWithoutValidation(GrpcStream.Timeout, GrpcStream.ShowTimeout(wait));
         request.Headers.TryAddWithoutValidation(HeaderNames.ForwardedBy, _node);
         if (shown.Authorization.Length > 0)
         {
@@ -175,18 +153,11 @@ internal sealed class Forwarder : IDisposable
 
         TellCaller(request, shown);
         NodeTrace.Propagate(request, received: null);
-        try
-        {
-            using var answer = await _http.SendAsync(request, cancellation);
-            var body = await answer.Content.ReadAsByteArrayAsync(cancellation);
-            var status = GrpcStream.ReadStatus(answer);
-            return (status == EtcdStatus.Ok ? GrpcFrames.Unframe(body) : (ReadOnlyMemory<byte>?)null, status);
-        }
-        catch (Exception failed) when (failed is HttpRequestException or SocketException or IOException or OperationCanceledException)
-        {
-            return (null, EtcdStatus.TimedOut);
-        }
+        return request;
     }
+
+    /// <summary>Sends what <see cref="PostTo"/> made.</summary>
+    public Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellation) => _http.SendAsync(request, cancellation);
 
     /// <inheritdoc/>
     public void Dispose()

@@ -1,5 +1,5 @@
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Routing;
 
 namespace RaftCluster.Node.Http;
 

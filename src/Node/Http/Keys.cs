@@ -16,7 +16,7 @@ internal static class Keys
     public static Problem? Check(string field, byte[]? key, bool mayBeEmpty, string? table = null)
     {
         var isOpaque = table == TableNames.KeyValue;
-        var most = isOpaque ? EntryCodec.LongestKey : EntryCodec.MaximumKeyLength;
+        var most = isOpaque ? FieldLimits.LongestKey : FieldLimits.MaximumKeyLength;
         return key switch
         {
             null => Problem.Malformed(field, $"{field} has a malformed percent escape: % and two hexadecimal digits are expected"),

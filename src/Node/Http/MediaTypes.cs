@@ -8,7 +8,7 @@ internal static class MediaTypes
 {
     /// <summary>What is wrong with one; null when nothing is.</summary>
     public static string? Check(string type) =>
-        Encoding.UTF8.GetByteCount(type) > EntryCodec.MaximumContentTypeLength ? $"has more than {EntryCodec.MaximumContentTypeLength} bytes"
+        Encoding.UTF8.GetByteCount(type) > FieldLimits.MaximumContentTypeLength ? $"has more than {FieldLimits.MaximumContentTypeLength} bytes"
         : type.Length == 0 || type.AsSpan().ContainsAnyExceptInRange(' ', '~') ? "is empty, or has other characters than those of printable ASCII"
         : null;
 }

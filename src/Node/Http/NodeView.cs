@@ -3,6 +3,7 @@ using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.Json;
 using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Diagnosis;
 using RaftCluster.StateMachine;

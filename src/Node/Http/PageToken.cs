@@ -25,7 +25,7 @@ internal readonly record struct PageToken(long Revision, ulong Query, ReadOnlyMe
     private const int Head = 1 + 8 + 8;
     private const int Check = 6;
     private const int Kept = 1000;
-    private const int Longest = Head + EntryCodec.MaximumKeyLength + Check;
+    private const int Longest = Head + FieldLimits.MaximumKeyLength + Check;
 
     /// <summary>The hash of the key, when <see cref="Key"/> is only its beginning; null otherwise.</summary>
     public Hash128? KeyHash { get; private init; }
@@ -43,7 +43,7 @@ internal readonly record struct PageToken(long Revision, ulong Query, ReadOnlyMe
 
         foreach (var row in rows.Range(table, KeyRange.Prefix(Key), Revision))
         {
-            if (row.Key.Length > EntryCodec.MaximumKeyLength && HashOf(row.Key.Span) == hash)
+            if (row.Key.Length > FieldLimits.MaximumKeyLength && HashOf(row.Key.Span) == hash)
             {
                 return new PageToken(Revision, Query, row.Key);
             }
@@ -96,7 +96,7 @@ internal readonly record struct PageToken(long Revision, ulong Query, ReadOnlyMe
     /// <inheritdoc/>
     public override string ToString()
     {
-        var isLong = IsShortened || Key.Length > EntryCodec.MaximumKeyLength;
+        var isLong = IsShortened || Key.Length > FieldLimits.MaximumKeyLength;
         var key = isLong ? Key[..Kept] : Key;
         Span<byte> bytes = stackalloc byte[Head + (isLong ? Hash128.Length : 0) + key.Length + Check];
         bytes[0] = isLong ? FormatOfLongKeys : Format;

@@ -26,7 +26,7 @@ internal static class Proposals
     /// <param name="key">The name under which its outcome is kept; null for none.</param>
     /// <param name="deadline">How long it may take.</param>
     /// <param name="held">
-    /// Whether the proposal, if this comes to it before it first waits, may wait for <see cref="IConsensus.ProposeHeld"/>.
+    /// Whether the proposal, if this comes to it before it first waits, may wait for <see cref="IProposer.ProposeHeld"/>.
     /// </param>
     public static async ValueTask<Decision> DecideAsync(
         Call call, Change change, IdempotencyTerms? key, Deadline deadline, bool held = false)

@@ -1,6 +1,6 @@
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Consistency;
-using RaftCluster.Node.Tracing;
 
 namespace RaftCluster.Node.Http;
 

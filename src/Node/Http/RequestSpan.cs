@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
-using RaftCluster.Node.Etcd.Wire;
-using RaftCluster.Node.Tracing;
+using RaftCluster.Node.Consensus.Telemetry;
+using RaftCluster.Node.Rpc;
 
 namespace RaftCluster.Node.Http;
 
@@ -54,7 +54,7 @@ internal static class RequestSpan
     }
 
     /// <summary>Of an etcd client: its method is the name, whether it came by gRPC or as JSON.</summary>
-    private static void TellEtcd(Activity span, Call call, EtcdMethod method, StatusCode code)
+    private static void TellEtcd(Activity span, Call call, RpcMethod method, StatusCode code)
     {
         var slash = method.Name.IndexOf('/', StringComparison.Ordinal);
         span.DisplayName = slash < 0 ? "etcdserverpb" : $"etcdserverpb.{method.Name}";

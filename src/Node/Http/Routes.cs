@@ -1,4 +1,3 @@
-using RaftCluster.Node.Etcd;
 using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Http.Batches;
 using RaftCluster.Node.Http.Conflicts;
@@ -210,8 +209,8 @@ internal static class Routes
         new("/v1/cluster/undrain", ("POST", Audited.As("node.undrain", NodeDuty.UndrainAsync))),
         new("/v1/node", ("GET", NodeView.AnswerAsync), ("HEAD", NodeView.AnswerAsync)) { ToRead = Right.Monitor },
         new("/v1/node/log", ("GET", NodeView.AnswerLogAsync), ("HEAD", NodeView.AnswerLogAsync)) { ToRead = Right.Monitor },
-        new("/livez", ("GET", Health.AnswerLiveAsync), ("HEAD", Health.AnswerLiveAsync)) { ToRead = Right.None },
-        new("/readyz", ("GET", Health.AnswerReadyAsync), ("HEAD", Health.AnswerReadyAsync)) { ToRead = Right.None },
+        new("/livez", ("GET", HealthPages.AnswerLiveAsync), ("HEAD", HealthPages.AnswerLiveAsync)) { ToRead = Right.None },
+        new("/readyz", ("GET", HealthPages.AnswerReadyAsync), ("HEAD", HealthPages.AnswerReadyAsync)) { ToRead = Right.None },
         new("/metrics", ("GET", MetricsPage.AnswerAsync), ("HEAD", MetricsPage.AnswerAsync)) { ToRead = Right.Monitor },
         new("/ui", ("GET", ConsoleFile.AnswerAsync), ("HEAD", ConsoleFile.AnswerAsync)) { ToRead = Right.None },
         new("/openapi.json", ("GET", OpenApi.AnswerAsync), ("HEAD", OpenApi.AnswerAsync)) { ToRead = Right.None },
@@ -283,7 +282,7 @@ internal static class Routes
             return _console.AnswerAsync(call);
         }
 
-        if (EtcdServer.Is(call.Request, path))
+        if (call.Api.Etcd.Takes(call.Request, path))
         {
             return call.Api.Etcd.AnswerAsync(call, path);
         }

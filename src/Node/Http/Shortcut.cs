@@ -1,5 +1,6 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Tracing;
+using RaftCluster.Node.Consensus.Telemetry;
+using RaftCluster.Node.Routing;
 
 namespace RaftCluster.Node.Http;
 

@@ -1,4 +1,4 @@
-using RaftCluster.Node.Api.Routing;
+using RaftCluster.Node.Routing;
 using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Leaderless;

@@ -1,7 +1,7 @@
-using RaftCluster.Node.Api.Routing;
 using RaftCluster.Node.Backups;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.Node.Routing;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Copies;
 using RaftCluster.StateMachine.Versions;

@@ -32,7 +32,7 @@ public abstract record LockExit
 /// </summary>
 /// <param name="consensus">The port to agreement.</param>
 /// <param name="store">The rows.</param>
-public sealed class LockExits(IConsensus consensus, IStateMachine store)
+public sealed class LockExits(IProposer consensus, IStateMachine store)
 {
     /// <summary>So often a row may have changed under their eyes before they are taken out one by one.</summary>
     private const int MostTries = 3;

@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Leases;
 /// </summary>
 /// <param name="consensus">The port to agreement.</param>
 /// <param name="time">The clock.</param>
-public sealed class LockVisits(IConsensus consensus, TimeProvider time)
+public sealed class LockVisits(IProposer consensus, TimeProvider time)
 {
     /// <summary>How long a place is kept for a request that is sent again.</summary>
     internal static readonly TimeSpan Grace = TimeSpan.FromSeconds(1);

@@ -1,6 +1,7 @@
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
+using RaftCluster.Node.Faults;
 
 namespace RaftCluster.Node.LogTool;
 

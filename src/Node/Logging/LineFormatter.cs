@@ -2,8 +2,8 @@ using System.Globalization;
 using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Logging.Console;
-using RaftCluster.Node.Configuration;
-using RaftCluster.Node.Tracing;
+using RaftCluster.Node.Consensus.Telemetry;
+using RaftCluster.Node.Faults;
 
 namespace RaftCluster.Node.Logging;
 

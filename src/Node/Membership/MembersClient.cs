@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using System.Text.Json;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Faults;
 using RaftCluster.Node.Security;
 
 namespace RaftCluster.Node.Membership;

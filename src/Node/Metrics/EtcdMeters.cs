@@ -1,6 +1,5 @@
 using Prometheus;
-using RaftCluster.Node.Etcd.Wire;
-using RaftCluster.Node.Http;
+using RaftCluster.Node.Rpc;
 
 namespace RaftCluster.Node.Metrics;
 
@@ -11,7 +10,7 @@ internal sealed class EtcdMeters(Sheet sheet) : ICollector
     private int _watches;
 
     /// <summary>A call is being answered.</summary>
-    public void Begin(EtcdMethod method)
+    public void Begin(RpcMethod method)
     {
         if (method.IsStream)
         {
@@ -20,7 +19,7 @@ internal sealed class EtcdMeters(Sheet sheet) : ICollector
     }
 
     /// <summary>It is so no more.</summary>
-    public void Leave(EtcdMethod method)
+    public void Leave(RpcMethod method)
     {
         if (method.IsStream)
         {
@@ -28,29 +27,12 @@ internal sealed class EtcdMeters(Sheet sheet) : ICollector
         }
     }
 
-    /// <summary>A request was answered, or its client left.</summary>
-    /// <param name="call">The request, of whatever kind.</param>
-    /// <param name="took">How long that took.</param>
-    public void End(Call call, TimeSpan took)
+    /// <summary>A call was answered, or its client left.</summary>
+    public void End(RpcMethod method, StatusCode code, TimeSpan took, string? traceParent)
     {
-        if (call.Etcd is not var (method, code))
-        {
-            return;
-        }
-
         var meter = MeterOf(method);
         meter.Counter(code).Inc();
-        if (meter.Duration is { } duration)
-        {
-            if (HttpMeters.Trace(call) is { } trace)
-            {
-                duration.Observe(took.TotalSeconds, trace);
-            }
-            else
-            {
-                duration.Observe(took.TotalSeconds);
-            }
-        }
+        HttpMeters.Observe(meter.Duration, took, traceParent);
     }
 
     /// <summary>There are more watches, or fewer.</summary>
@@ -71,15 +53,15 @@ internal sealed class EtcdMeters(Sheet sheet) : ICollector
         return default;
     }
 
-    private Meter MeterOf(EtcdMethod method) => Volatile.Read(ref _meters[method.Number]) ?? Make(method);
+    private Meter MeterOf(RpcMethod method) => Volatile.Read(ref _meters[method.Number]) ?? Make(method);
 
-    private Meter Make(EtcdMethod method)
+    private Meter Make(RpcMethod method)
     {
         var meter = new Meter(sheet, method);
         return Interlocked.CompareExchange(ref _meters[method.Number], meter, null) ?? meter;
     }
 
-    private sealed class Meter(Sheet sheet, EtcdMethod method)
+    private sealed class Meter(Sheet sheet, RpcMethod method)
     {
         private readonly ICounter?[] _codes = new ICounter?[17];
 

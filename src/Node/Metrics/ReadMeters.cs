@@ -1,6 +1,6 @@
 using Prometheus;
 using RaftCluster.Node.Consistency;
-using RaftCluster.Node.Http;
+using RaftCluster.Node.Routing;
 
 namespace RaftCluster.Node.Metrics;
 

@@ -2,7 +2,7 @@ using RaftCluster.Node.Backups;
 using RaftCluster.Node.Changes;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consistency;
-using RaftCluster.Node.Http;
+using RaftCluster.Node.Supervision;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Metrics;

@@ -4,6 +4,7 @@ using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
+using RaftCluster.Node.Faults;
 using RaftCluster.Shared;
 using RaftCluster.StateMachine.Storage;
 

@@ -8,6 +8,7 @@ using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.Node.Faults;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 

@@ -8,6 +8,7 @@ using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.Node.Faults;
 
 namespace RaftCluster.Node.Offline;
 

@@ -4,6 +4,7 @@ using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.Node.Faults;
 using RaftCluster.Node.LogTool;
 using RaftCluster.StateMachine.Storage;
 using LogPlace = RaftCluster.Node.Consensus.Snapshots.LogPlace;

@@ -1,5 +1,4 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Space;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 

@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using RaftCluster.Node.Configuration;
 using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Security;

@@ -1,6 +1,5 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using RaftCluster.Node.Configuration;
 using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Security;

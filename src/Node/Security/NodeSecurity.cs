@@ -1,6 +1,6 @@
 using System.Net.Http.Headers;
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Faults;
 
 namespace RaftCluster.Node.Security;
 
@@ -14,14 +14,14 @@ internal sealed record NodeSecurity(NodeCertificates? Certificates, AdminTokens?
 
     /// <summary>Reads the files that the options name.</summary>
     /// <returns>Why one can't be used; null when all can.</returns>
-    public static StartFault? Open(NodeOptions options, TimeProvider time, ILogger log, out NodeSecurity security)
+    public static StartFault? Open(TlsOptions? tls, string? adminTokenFile, TimeProvider time, ILogger log, out NodeSecurity security)
     {
         security = None;
         try
         {
             security = new NodeSecurity(
-                options.Tls is { } tls ? NodeCertificates.Open(tls, time, log) : null,
-                options.AdminTokenFile is { } file ? AdminTokens.Open(file, time, log) : null);
+                tls is not null ? NodeCertificates.Open(tls, time, log) : null,
+                adminTokenFile is { } file ? AdminTokens.Open(file, time, log) : null);
             return null;
         }
         catch (Exception unusable) when (unusable is IOException or UnauthorizedAccessException or InvalidDataException)

@@ -1,4 +1,4 @@
-using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Faults;
 using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Security;

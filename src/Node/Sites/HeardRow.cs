@@ -21,7 +21,7 @@ internal static class HeardRow
         }
 
         var record = SharedRecord.Read(change.Record);
-        if (record.Key.Length is 0 or > EntryCodec.MaximumKeyLength || record.Versions.Versions.IsEmpty
+        if (record.Key.Length is 0 or > FieldLimits.MaximumKeyLength || record.Versions.Versions.IsEmpty
             || record.Versions.Versions.Any(static version => version.Stamp.Origin == SharedRecord.Unstamped))
         {
             throw new InvalidOperationException($"it tells of a row of {change.Table} that can't be one");

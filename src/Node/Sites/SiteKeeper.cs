@@ -111,7 +111,7 @@ internal sealed class SiteKeeper : IAsyncDisposable
         {
             using var limit = new CancellationTokenSource(_proposal, _time);
             _ = await _consensus.ProposeAsync(
-                EntryCodec.EncodeTransactionOf(EntryCodec.FormatOfLeaderless, Transaction.Of(name)), Durability.Quorum, limit.Token);
+                EntryCodec.EncodeTransactionOf(EntryFormats.OfLeaderless, Transaction.Of(name)), Durability.Quorum, limit.Token);
         }
 
         await EndAsync(_links.Keys.Except(wanted));

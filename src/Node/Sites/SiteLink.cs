@@ -203,13 +203,13 @@ internal sealed class SiteLink(string name, IConsensus consensus, IStateMachine 
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(stop);
         limit.CancelAfter(_proposal);
-        var encoded = transactions.Select(static transaction => EntryCodec.EncodeTransactionOf(EntryCodec.FormatOfLeaderless, transaction)).ToList();
+        var encoded = transactions.Select(static transaction => EntryCodec.EncodeTransactionOf(EntryFormats.OfLeaderless, transaction)).ToList();
         if (encoded.Count == 0)
         {
             return;
         }
 
-        if (await consensus.AllowAsync(EntryCodec.FormatOfLeaderless, limit.Token) is { } refused)
+        if (await consensus.AllowAsync(EntryFormats.OfLeaderless, limit.Token) is { } refused)
         {
             throw new LinkFault(LinkReason.Here, $"not all nodes here can apply it yet: {refused}");
         }

@@ -1,3 +1,5 @@
+using RaftCluster.Node.Consensus;
+
 namespace RaftCluster.Node.Space;
 
 /// <summary>

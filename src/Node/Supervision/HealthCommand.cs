@@ -36,7 +36,7 @@ internal static class HealthCommand
         var ready = words.Contains("--ready");
         switch (OptionReader.Read([.. words.Where(word => word != "--ready")], environment))
         {
-            case OptionsRead.Sound sound when NodeSecurity.Open(sound.Options, TimeProvider.System, NullLogger.Instance, out var security) is var fault:
+            case OptionsRead.Sound sound when NodeSecurity.Open(sound.Options.Tls, sound.Options.AdminTokenFile, TimeProvider.System, NullLogger.Instance, out var security) is var fault:
                 if (fault is not null)
                 {
                     await error.WriteLineAsync($"raftcluster-node: {fault.Message}");

@@ -1,6 +1,7 @@
 using System.Globalization;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Faults;
 
 namespace RaftCluster.Node.Supervision;
 

@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using System.Text;
 using System.Text.Json;
-using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Tables;

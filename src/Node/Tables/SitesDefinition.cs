@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json;
-using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Tables;
 

@@ -1,5 +1,5 @@
 using System.Diagnostics.Tracing;
-using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Faults;
 
 namespace RaftCluster.Node.Tracing;
 

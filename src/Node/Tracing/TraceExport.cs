@@ -3,6 +3,7 @@ using OpenTelemetry.Exporter;
 using OpenTelemetry.Resources;
 using OpenTelemetry.Trace;
 using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Consensus.Telemetry;
 
 namespace RaftCluster.Node.Tracing;
 

@@ -21,7 +21,7 @@ public abstract partial record Operation
 
         internal override string Label => "acquire-lock";
 
-        internal override byte Format => EntryCodec.FormatOfTransactions;
+        internal override byte Format => EntryFormats.OfTransactions;
 
         internal override bool Grows => true;
 
@@ -146,7 +146,7 @@ public abstract partial record Operation
             foreach (var guard in guards)
             {
                 writer.WriteTable(guard.Table);
-                writer.Text(guard.Prefix, EntryCodec.MaximumKeyLength, "a guard's prefix is within a key's limit");
+                writer.Text(guard.Prefix, FieldLimits.MaximumKeyLength, "a guard's prefix is within a key's limit");
             }
         }
 
@@ -156,7 +156,7 @@ public abstract partial record Operation
             var guards = ImmutableArray.CreateBuilder<Guard>();
             for (var i = 0; i < count; i++)
             {
-                guards.Add(new Guard(reader.ReadTable(), reader.Text(EntryCodec.MaximumKeyLength, "prefix")));
+                guards.Add(new Guard(reader.ReadTable(), reader.Text(FieldLimits.MaximumKeyLength, "prefix")));
             }
 
             return guards.ToImmutable();

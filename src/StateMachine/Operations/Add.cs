@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.Text.Json;
 using RaftCluster.StateMachine.Json;
-using RaftCluster.StateMachine.Transactions;
 
 namespace RaftCluster.StateMachine;
 

@@ -39,7 +39,7 @@ public abstract partial record Operation
             Invariant.Holds(Longest is >= 0 and <= Transaction.MaximumMadeValueLength, "the longest value is within its limit");
             writer.WriteTable(Table);
             writer.WriteKey(Key.Span);
-            writer.TinyText(ContentType, EntryCodec.MaximumContentTypeLength, "a content type is within its limit");
+            writer.TinyText(ContentType, FieldLimits.MaximumContentTypeLength, "a content type is within its limit");
             writer.U32((uint)Longest);
             writer.LongBytes(Value.Span);
         }

@@ -119,7 +119,7 @@ internal static class ChoiceCodec
             case ConditionSubject.RevisionIn:
                 var revisions = condition.Operand.Span;
                 Invariant.Holds(
-                    revisions.Length % 8 == 0 && revisions.Length / 8 <= EntryCodec.MaximumRevisions,
+                    revisions.Length % 8 == 0 && revisions.Length / 8 <= FieldLimits.MaximumRevisions,
                     "a condition names no more revisions than its limit");
                 Invariant.Holds(condition.Comparison <= Comparison.NotEqual, "several revisions have no order");
                 writer.U8((byte)(revisions.Length / 8));

@@ -19,7 +19,7 @@ public abstract partial record Operation
 
         internal override string Label => "choose";
 
-        internal override byte Format => EntryCodec.FormatOfChoices;
+        internal override byte Format => EntryFormats.OfChoices;
 
         internal override bool Grows => Then.Concat(Else).Any(operation => operation.Grows);
 

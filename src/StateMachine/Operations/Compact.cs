@@ -19,7 +19,7 @@ public abstract partial record Operation
 
         internal override string Label => "compact";
 
-        internal override byte Format => Raises ? EntryCodec.FormatOfChoices : EntryCodec.FormatOfTransactions;
+        internal override byte Format => Raises ? EntryFormats.OfChoices : EntryFormats.OfTransactions;
 
         internal override bool Grows => false;
 

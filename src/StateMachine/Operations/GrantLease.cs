@@ -15,7 +15,7 @@ public abstract partial record Operation
     public sealed record GrantLease(long TtlMs, string? Owner) : Operation(SystemTables.Leases)
     {
         private const int MostScopes = byte.MaxValue;
-        private const int LongestScope = EntryCodec.MaximumTableLength + 1 + EntryCodec.MaximumKeyLength;
+        private const int LongestScope = FieldLimits.MaximumTableLength + 1 + FieldLimits.MaximumKeyLength;
 
         /// <summary>The rows that its maker is limited to, as tokens have them; empty for all. It takes a later entry format.</summary>
         public ImmutableArray<string> On { get; init; } = [];
@@ -33,7 +33,7 @@ public abstract partial record Operation
 
         internal override string Label => "grant-lease";
 
-        internal override byte Format => IsLater ? EntryCodec.FormatOfChoices : EntryCodec.FormatOfTransactions;
+        internal override byte Format => IsLater ? EntryFormats.OfChoices : EntryFormats.OfTransactions;
 
         internal override bool Grows => true;
 

@@ -15,7 +15,7 @@ public abstract partial record Operation
 
         internal override string Label => "leave-queue";
 
-        internal override byte Format => EntryCodec.FormatOfTransactions;
+        internal override byte Format => EntryFormats.OfTransactions;
 
         internal override bool Grows => false;
 

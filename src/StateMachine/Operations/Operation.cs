@@ -54,7 +54,7 @@ public abstract partial record Operation(string Table)
     private protected abstract void WriteDetails(Utf8JsonWriter json);
 
     private static byte FormatOf(ReadOnlyMemory<byte> key) =>
-        key.Length > EntryCodec.MaximumKeyLength ? EntryCodec.FormatOfLongKeys : EntryCodec.FormatOfTransactions;
+        key.Length > FieldLimits.MaximumKeyLength ? EntryFormats.OfLongKeys : EntryFormats.OfTransactions;
 
     private string ShowRow(ReadOnlyMemory<byte> key) => $"{BytesText.Show(Table)} {BytesText.Show(key.Span)}";
 

@@ -1,7 +1,6 @@
 using System.Text;
 using RaftCluster.StateMachine.Locks;
 using RaftCluster.StateMachine.Sites;
-using RaftCluster.StateMachine.Transactions;
 
 namespace RaftCluster.StateMachine;
 

@@ -1,6 +1,5 @@
 using System.Text.Json;
 using RaftCluster.StateMachine.Json;
-using RaftCluster.StateMachine.Transactions;
 
 namespace RaftCluster.StateMachine;
 

@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Text;
 using System.Text.Json;
 using RaftCluster.StateMachine.Leases;
-using RaftCluster.StateMachine.Transactions;
 
 namespace RaftCluster.StateMachine;
 
@@ -63,7 +62,7 @@ public abstract partial record Operation
             writer.Flag(KeyIsRevision);
             writer.WriteTable(Table);
             writer.WriteKey(Key.Span, least: KeyIsRevision ? 0 : 1);
-            writer.TinyText(ContentType, EntryCodec.MaximumContentTypeLength, "a content type is within its limit");
+            writer.TinyText(ContentType, FieldLimits.MaximumContentTypeLength, "a content type is within its limit");
             writer.I64(Lease.Id);
             writer.I64(Lease.TtlMs);
             writer.LongBytes(Value.Span);

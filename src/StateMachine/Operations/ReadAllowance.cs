@@ -1,5 +1,3 @@
-using RaftCluster.StateMachine.Transactions;
-
 namespace RaftCluster.StateMachine;
 
 /// <summary>What the reads of one transaction may answer with, and how many rows they may go through, together.</summary>

@@ -20,7 +20,7 @@ public abstract partial record Operation
 
         internal override string Label => "release-lock";
 
-        internal override byte Format => EntryCodec.FormatOfTransactions;
+        internal override byte Format => EntryFormats.OfTransactions;
 
         internal override bool Grows => false;
 

@@ -15,7 +15,7 @@ public abstract partial record Operation
 
         internal override string Label => "rewrite";
 
-        internal override byte Format => EntryCodec.FormatOfChoices;
+        internal override byte Format => EntryFormats.OfChoices;
 
         internal override bool Grows => true;
 

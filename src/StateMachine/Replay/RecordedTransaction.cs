@@ -16,11 +16,5 @@ public readonly record struct RecordedTransaction(long Revision, long Term, long
 /// <param name="Lease">The lease that it is on; 0 for none.</param>
 public readonly record struct RecordedVersion(long Created, long Version, long Lease);
 
-/// <summary>An outcome that is kept under an idempotency key.</summary>
-/// <param name="Time">Since when, in microseconds since 1970 (UTC).</param>
-/// <param name="Key">The key.</param>
-/// <param name="Record">The outcome, and the hash of the request it came of, as a store keeps them; empty where only the place in the order matters.</param>
-public readonly record struct KeptOutcomeRecord(long Time, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Record);
-
 /// <summary>What was recorded does not continue what is there: the two are of different histories, or something is missing between them.</summary>
 public sealed class HistoryMismatchException(string message) : Exception(message);

@@ -24,7 +24,7 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     {
         var writer = new ByteWriter();
         writer.U8(Format);
-        writer.ShortBytes(Key.Span, EntryCodec.MaximumKeyLength, "a key is within its limits");
+        writer.ShortBytes(Key.Span, FieldLimits.MaximumKeyLength, "a key is within its limits");
         writer.Bytes(CopyRecord.Encode(Versions));
         return writer.End();
     }

@@ -1,6 +1,5 @@
 using System.Security.Cryptography;
 using System.Text;
-using RaftCluster.StateMachine.Transactions;
 using RaftCluster.StateMachine.Versions;
 using RaftCluster.StateMachine.Versions.Merging;
 

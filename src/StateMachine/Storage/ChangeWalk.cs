@@ -59,7 +59,7 @@ internal sealed class ChangeWalk : IChangeWalk
 
     public int Length { get; private set; }
 
-    public ChangeOperation Operation { get; private set; }
+    public ChangeOperation Kind { get; private set; }
 
     public ReadOnlySpan<byte> Table => _rowKey.AsSpan(1, _tableLength);
 
@@ -111,7 +111,7 @@ internal sealed class ChangeWalk : IChangeWalk
             return false;
         }
 
-        if (record.Operation == ChangeOperation.Clear && !ShowsRanges)
+        if (record.Kind == ChangeOperation.Clear && !ShowsRanges)
         {
             OpenRange(record);
             return NextChange();
@@ -120,7 +120,7 @@ internal sealed class ChangeWalk : IChangeWalk
         (_end, Size) = (record.End.ToArray(), record.Size);
         _next = record.Offset;
         _previous = record.Previous;
-        Operation = record.Operation;
+        Kind = record.Kind;
         _tableLength = record.Table.Length;
         _rowKeyLength = RowKey.Write(ref _rowKey, record.Table, record.Key);
         return true;
@@ -135,7 +135,7 @@ internal sealed class ChangeWalk : IChangeWalk
 
     public Row? ReadBefore()
     {
-        if (Operation == ChangeOperation.Insert)
+        if (Kind == ChangeOperation.Insert)
         {
             return null;
         }
@@ -150,7 +150,7 @@ internal sealed class ChangeWalk : IChangeWalk
 
     public Row? ReadAfter()
     {
-        if (Operation == ChangeOperation.Delete)
+        if (Kind == ChangeOperation.Delete)
         {
             return null;
         }
@@ -186,7 +186,7 @@ internal sealed class ChangeWalk : IChangeWalk
         }
 
         _previous = _cleared.Previous;
-        Operation = ChangeOperation.Delete;
+        Kind = ChangeOperation.Delete;
         _rowKeyLength = 1 + _tableLength + _cleared.Key.Length;
         RowKey.MakeRoom(ref _rowKey, _rowKeyLength);
         _cleared.Key.CopyTo(_rowKey.AsSpan(1 + _tableLength));
@@ -205,7 +205,7 @@ internal sealed class ChangeWalk : IChangeWalk
         (Count, var length) = (0, (long)Length);
         while (record.Next())
         {
-            var size = record.Operation == ChangeOperation.Clear ? record.Size : new TableSize(1, 0);
+            var size = record.Kind == ChangeOperation.Clear ? record.Size : new TableSize(1, 0);
             Count += size.Rows;
             length += size.Bytes + (64 * size.Rows);
         }

@@ -96,7 +96,7 @@ internal sealed class ChangedRows : IPastRows
 
             while (changes.Next())
             {
-                if (changes.Operation == ChangeOperation.Clear)
+                if (changes.Kind == ChangeOperation.Clear)
                 {
                     var (lower, upper) = RowKey.Range(changes.Table, new KeyRange(changes.Key.ToArray(), changes.End.ToArray()));
                     if (to.SequenceCompareTo(lower) > 0 && from.SequenceCompareTo(upper) < 0)

@@ -12,9 +12,9 @@ internal static class HistoryKey
     /// <summary>The length of the revision at the end.</summary>
     public const int RevisionLength = 8;
 
-    /// <summary>The longest one of a row whose key has <see cref="EntryCodec.MaximumKeyLength"/> at most, as nearly all have.</summary>
+    /// <summary>The longest one of a row whose key has <see cref="FieldLimits.MaximumKeyLength"/> at most, as nearly all have.</summary>
     public const int UsualLength =
-        1 + EntryCodec.MaximumTableLength + (2 * EntryCodec.MaximumKeyLength) + 2 + RevisionLength;
+        1 + FieldLimits.MaximumTableLength + (2 * FieldLimits.MaximumKeyLength) + 2 + RevisionLength;
 
     /// <summary>How many bytes a row's keys here take at most.</summary>
     public static int RoomFor(ReadOnlySpan<byte> rowKey) =>

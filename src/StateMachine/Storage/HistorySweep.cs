@@ -91,7 +91,7 @@ internal sealed class HistorySweep(Database database)
         var changes = new ChangeReader(record);
         while (changes.Next())
         {
-            if (changes.Operation == ChangeOperation.Clear)
+            if (changes.Kind == ChangeOperation.Clear)
             {
                 removed += RemoveRange(batch, revision, changes, withTombstones);
                 continue;
@@ -106,7 +106,7 @@ internal sealed class HistorySweep(Database database)
                 removed++;
             }
 
-            if (withTombstones && changes.Operation == ChangeOperation.Delete)
+            if (withTombstones && changes.Kind == ChangeOperation.Delete)
             {
                 Remove(batch, group, revision);
                 removed++;

@@ -8,18 +8,18 @@ namespace RaftCluster.StateMachine.Storage;
 /// </summary>
 internal static class RowKey
 {
-    /// <summary>The longest one of a row whose key has <see cref="EntryCodec.MaximumKeyLength"/> at most, as nearly all have.</summary>
-    public const int UsualLength = 1 + EntryCodec.MaximumTableLength + EntryCodec.MaximumKeyLength;
+    /// <summary>The longest one of a row whose key has <see cref="FieldLimits.MaximumKeyLength"/> at most, as nearly all have.</summary>
+    public const int UsualLength = 1 + FieldLimits.MaximumTableLength + FieldLimits.MaximumKeyLength;
 
     /// <summary>The longest start of a table's keys.</summary>
-    public const int MaximumPrefixLength = 1 + EntryCodec.MaximumTableLength;
+    public const int MaximumPrefixLength = 1 + FieldLimits.MaximumTableLength;
 
     /// <summary>Writes the start that all keys of a table share.</summary>
     /// <returns>Its length.</returns>
     public static int WritePrefix(Span<byte> target, string table)
     {
         var length = Encoding.UTF8.GetByteCount(table);
-        Invariant.Holds(length is >= 1 and <= EntryCodec.MaximumTableLength, "a table's name is within its limits");
+        Invariant.Holds(length is >= 1 and <= FieldLimits.MaximumTableLength, "a table's name is within its limits");
         target[0] = (byte)length;
         Encoding.UTF8.GetBytes(table, target[1..]);
         return 1 + length;

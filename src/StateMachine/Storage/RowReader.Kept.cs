@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using RaftCluster.StateMachine.Replay;
 
 namespace RaftCluster.StateMachine.Storage;
 

@@ -59,7 +59,7 @@ internal sealed partial class RowReader
                     continue;
                 }
 
-                if (walk.Operation == ChangeOperation.Clear)
+                if (walk.Kind == ChangeOperation.Clear)
                 {
                     return null;
                 }

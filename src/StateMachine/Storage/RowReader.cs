@@ -16,7 +16,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
     public Row? Get(string table, ReadOnlySpan<byte> key, long revision)
     {
         Check(revision);
-        var rowKey = key.Length <= EntryCodec.MaximumKeyLength ? stackalloc byte[RowKey.UsualLength] : new byte[RowKey.UsualLength + key.Length];
+        var rowKey = key.Length <= FieldLimits.MaximumKeyLength ? stackalloc byte[RowKey.UsualLength] : new byte[RowKey.UsualLength + key.Length];
         var prefix = RowKey.WritePrefix(rowKey, table);
         key.CopyTo(rowKey[prefix..]);
         rowKey = rowKey[..(prefix + key.Length)];

@@ -42,9 +42,9 @@ internal sealed class StoredWalk : IRowWalk
             return;
         }
 
-        var from = start.Length <= EntryCodec.MaximumKeyLength ? stackalloc byte[RowKey.UsualLength] : new byte[RowKey.UsualLength + start.Length];
+        var from = start.Length <= FieldLimits.MaximumKeyLength ? stackalloc byte[RowKey.UsualLength] : new byte[RowKey.UsualLength + start.Length];
         from = from[..RowKey.Write(from, table, start)];
-        var to = end.Length <= EntryCodec.MaximumKeyLength ? stackalloc byte[RowKey.UsualLength] : new byte[RowKey.UsualLength + end.Length];
+        var to = end.Length <= FieldLimits.MaximumKeyLength ? stackalloc byte[RowKey.UsualLength] : new byte[RowKey.UsualLength + end.Length];
         to = to[..RowKey.Write(to, table, end)];
         if (end.IsEmpty)
         {

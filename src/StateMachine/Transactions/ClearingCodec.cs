@@ -1,4 +1,4 @@
-namespace RaftCluster.StateMachine.Transactions;
+namespace RaftCluster.StateMachine;
 
 /// <summary>
 /// A clearing, as an entry holds it behind its kind. Numbers are little-endian.

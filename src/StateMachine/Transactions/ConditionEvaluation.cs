@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 using System.Text.Json;
 using RaftCluster.StateMachine.Json;
 
-namespace RaftCluster.StateMachine.Transactions;
+namespace RaftCluster.StateMachine;
 
 /// <summary>Decides whether a condition is true.</summary>
 internal static class ConditionEvaluation

@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 
-namespace RaftCluster.StateMachine.Transactions;
+namespace RaftCluster.StateMachine;
 
 /// <summary>
 /// What the conditions of nested transactions come to before the first operation is done: none of them sees what the transaction

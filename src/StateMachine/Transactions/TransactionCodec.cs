@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 
-namespace RaftCluster.StateMachine.Transactions;
+namespace RaftCluster.StateMachine;
 
 /// <summary>
 /// A transaction of several operations, as an entry holds it behind its kind. All numbers are little-endian.
@@ -29,13 +29,13 @@ internal static class TransactionCodec
 
     private static byte FormatOf(ImmutableArray<Condition> conditions)
     {
-        var format = EntryCodec.FormatOfTransactions;
+        var format = EntryFormats.OfTransactions;
         foreach (var condition in conditions)
         {
             format = condition switch
             {
-                { Subject: ConditionSubject.Lease } or { End: not null } or { Key.Length: > EntryCodec.MaximumKeyLength } => EntryCodec.FormatOfChoices,
-                { Subject: ConditionSubject.Amount } => Math.Max(format, EntryCodec.FormatOfAmounts),
+                { Subject: ConditionSubject.Lease } or { End: not null } or { Key.Length: > FieldLimits.MaximumKeyLength } => EntryFormats.OfChoices,
+                { Subject: ConditionSubject.Amount } => Math.Max(format, EntryFormats.OfAmounts),
                 _ => format,
             };
         }
@@ -45,7 +45,7 @@ internal static class TransactionCodec
 
     private static byte FormatOf(ImmutableArray<Operation> branch)
     {
-        var format = EntryCodec.FormatOfTransactions;
+        var format = EntryFormats.OfTransactions;
         foreach (var operation in branch)
         {
             format = Math.Max(format, operation.Format);

@@ -4,7 +4,7 @@ using RaftCluster.StateMachine.Leases;
 using RaftCluster.StateMachine.Locks;
 using RaftCluster.StateMachine.Sites;
 
-namespace RaftCluster.StateMachine.Transactions;
+namespace RaftCluster.StateMachine;
 
 /// <summary>Decides what a transaction of several operations does, over an overlay that its caller writes when it succeeds.</summary>
 internal static class TransactionEvaluation

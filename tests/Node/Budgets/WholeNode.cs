@@ -8,7 +8,7 @@ using RaftCluster.Node.Backups;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Snapshots;
-using RaftCluster.Node.Http;
+using RaftCluster.Node.Host;
 using RaftCluster.Node.Leases;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.Node.Log;

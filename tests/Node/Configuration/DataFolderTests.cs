@@ -2,6 +2,7 @@ using System.Net;
 using RaftCluster.Node;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Faults;
 using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.Node.Configuration;

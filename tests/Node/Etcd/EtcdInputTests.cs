@@ -2,6 +2,7 @@ using Google.Protobuf;
 using RaftCluster.Node.Etcd;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Wire;
+using RaftCluster.Node.Rpc;
 using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Node.Etcd;

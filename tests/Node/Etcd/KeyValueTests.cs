@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Wire;
+using RaftCluster.Node.Rpc;
 using RaftCluster.Tests.Node.Http;
 using Result = RaftCluster.Node.Etcd.Messages.Compare.Types.CompareResult;
 using Target = RaftCluster.Node.Etcd.Messages.Compare.Types.CompareTarget;

@@ -3,6 +3,7 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Etcd;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Wire;
+using RaftCluster.Node.Rpc;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Http;
 

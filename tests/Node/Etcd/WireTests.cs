@@ -5,6 +5,7 @@ using Google.Protobuf;
 using Microsoft.AspNetCore.Http;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Wire;
+using RaftCluster.Node.Rpc;
 
 namespace RaftCluster.Tests.Node.Etcd;
 

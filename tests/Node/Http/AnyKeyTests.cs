@@ -1,7 +1,7 @@
 using System.Text.Json;
 using Google.Protobuf;
 using RaftCluster.Node.Etcd.Messages;
-using RaftCluster.Node.Etcd.Wire;
+using RaftCluster.Node.Rpc;
 using RaftCluster.Tests.Node.Etcd;
 
 namespace RaftCluster.Tests.Node.Http;

@@ -1,4 +1,4 @@
-using RaftCluster.Node.Http;
+using RaftCluster.Node.Supervision;
 using RaftCluster.Tests.Node.Leases;
 
 namespace RaftCluster.Tests.Node.Http;

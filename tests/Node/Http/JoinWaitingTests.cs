@@ -1,7 +1,7 @@
 using System.Net;
 using System.Text.Json;
 using RaftCluster.Node.Configuration;
-using RaftCluster.Node.Membership;
+using RaftCluster.Node.Host;
 
 namespace RaftCluster.Tests.Node.Http;
 

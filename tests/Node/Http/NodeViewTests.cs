@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Diagnosis;
 
 namespace RaftCluster.Tests.Node.Http;

@@ -80,7 +80,7 @@ public sealed class RangeTests
             node.Consensus.Answer = transaction =>
             {
                 node.Consensus.Answer = null;
-                Assert.Equal(EntryCodec.FormatOfClearings, EntryCodec.FormatOf(transaction.Span));
+                Assert.Equal(EntryFormats.OfClearings, EntryCodec.FormatOf(transaction.Span));
                 return new Proposal.TooNew(4, 3);
             };
         }

@@ -10,7 +10,7 @@ using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Diagnosis;
-using RaftCluster.Node.Http;
+using RaftCluster.Node.Host;
 using RaftCluster.Node.Leaderless;
 using RaftCluster.Node.Leases;
 using RaftCluster.Node.Security;

@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Wire;
+using RaftCluster.Node.Rpc;
 using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Etcd;
 using RaftCluster.Tests.Node.Http;

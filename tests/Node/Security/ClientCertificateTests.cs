@@ -4,7 +4,6 @@ using Google.Protobuf;
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Cli;
 using RaftCluster.Client;
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Wire;
 using RaftCluster.Node.Security;

@@ -46,7 +46,7 @@ public sealed class LostVersionsTests
         var version = new RowVersion(Stamp.At(1, 77), IsDelete: false, """{"n":1}"""u8.ToArray());
         var record = new SharedRecord(Encoding.UTF8.GetBytes(key), RowVersions.Of(Seen.Nothing, [version]));
         Assert.IsType<Proposal.Done>(await node.Consensus.ProposeAsync(
-            EntryCodec.EncodeTransactionOf(EntryCodec.FormatOfLeaderless, Transaction.Of(new Operation.MergeRow(table, record.ToArray()))),
+            EntryCodec.EncodeTransactionOf(EntryFormats.OfLeaderless, Transaction.Of(new Operation.MergeRow(table, record.ToArray()))),
             Durability.Quorum,
             TestContext.Current.CancellationToken));
     }

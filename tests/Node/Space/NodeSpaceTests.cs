@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Space;
 using RaftCluster.Tests.Node.Retention;
 using RaftCluster.Tests.StateMachine;

@@ -1,8 +1,8 @@
 using System.Diagnostics;
 using System.Reflection;
 using Microsoft.Extensions.Logging;
+using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Logging;
-using RaftCluster.Node.Tracing;
 using RaftCluster.Tests.Architecture;
 
 namespace RaftCluster.Tests.Node.Tracing;

@@ -4,6 +4,7 @@ using RaftCluster.Node.Etcd.Rows;
 using RaftCluster.Node.Etcd.Wire;
 using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Leases;
+using RaftCluster.Node.Rpc;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Leases;

@@ -208,8 +208,8 @@ internal sealed class KeyValueService(Http.Api api, EtcdHeaders headers, Proposa
     }
 
     /// <summary>What else a put is refused with when members of an earlier version would end at its key.</summary>
-    private static EtcdStatus Explain(EtcdStatus refusal, int key) => refusal == EtcdStatus.NotCapable && key > EntryCodec.MaximumKeyLength
-        ? EtcdStatus.Unsupported($"raftcluster: a key has at most {EntryCodec.MaximumKeyLength} bytes until all members run this version: 'raftctl status' shows them")
+    private static EtcdStatus Explain(EtcdStatus refusal, int key) => refusal == EtcdStatus.NotCapable && key > FieldLimits.MaximumKeyLength
+        ? EtcdStatus.Unsupported($"raftcluster: a key has at most {FieldLimits.MaximumKeyLength} bytes until all members run this version: 'raftctl status' shows them")
         : refusal;
 
     private async ValueTask<(Outcome.Transacted? Outcome, EtcdStatus? Refusal)> ProposeAsync(

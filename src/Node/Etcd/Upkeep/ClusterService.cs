@@ -1,4 +1,4 @@
-using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Rows;

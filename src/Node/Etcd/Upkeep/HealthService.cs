@@ -1,5 +1,6 @@
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Wire;
+using RaftCluster.Node.Rpc;
 using ServingStatus = RaftCluster.Node.Etcd.Messages.HealthCheckResponse.Types.ServingStatus;
 
 namespace RaftCluster.Node.Etcd.Upkeep;

@@ -4,6 +4,7 @@ using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Snapshots;
 using RaftCluster.Node.Etcd.Wire;
 using RaftCluster.Node.Http.Access;
+using RaftCluster.Node.Rpc;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Leases;
 

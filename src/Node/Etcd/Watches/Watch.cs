@@ -75,7 +75,7 @@ internal sealed class Watch
     /// <summary>Whether a change is one that it wants.</summary>
     public bool Wants(IChangeWalk change) =>
         !IsMute
-        && Filter.Wants(change.Operation, change.Table, change.Key)
+        && Filter.Wants(change.Kind, change.Table, change.Key)
         && change.Key.SequenceCompareTo(_keys.Start.Span) >= 0
         && (_keys.End.IsEmpty || change.Key.SequenceCompareTo(_keys.End.Span) < 0);
 

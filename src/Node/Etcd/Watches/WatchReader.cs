@@ -138,7 +138,7 @@ internal sealed class WatchReader(ChangeHub hub)
                 }
 
                 var before = watch.WantsBefore ? walk.ReadBefore() : null;
-                if (watch.WantsBefore && before is null && walk.Operation != ChangeOperation.Insert)
+                if (watch.WantsBefore && before is null && walk.Kind != ChangeOperation.Insert)
                 {
                     // Without the row from before the client would take an update for an insert.
                     return new WatchStep([], HasMore: false, walk.Revision + 1);
@@ -159,7 +159,7 @@ internal sealed class WatchReader(ChangeHub hub)
 
     private static Event EventOf(IChangeWalk walk, Row? before)
     {
-        var made = walk.Operation == ChangeOperation.Delete || walk.ReadAfter() is not { } after
+        var made = walk.Kind == ChangeOperation.Delete || walk.ReadAfter() is not { } after
             ? new Event
             {
                 Type = Event.Types.EventType.Delete,

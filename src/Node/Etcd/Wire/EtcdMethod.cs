@@ -1,34 +1,20 @@
 using Google.Protobuf;
 using RaftCluster.Node.Etcd.Messages;
+using RaftCluster.Node.Rpc;
 
 namespace RaftCluster.Node.Etcd.Wire;
 
 /// <summary>One method of etcd's services.</summary>
-internal abstract class EtcdMethod
+internal abstract class EtcdMethod : RpcMethod
 {
     /// <summary>Stands for all that there are not.</summary>
     public static readonly EtcdMethod Unknown = new StreamMethod(static (_, _) => new(EtcdStatus.NotCapable)) { Name = "other", Number = 0 };
 
-    /// <summary>Its service and its name, as <c>KV/Range</c>.</summary>
-    public string Name { get; set; } = "";
-
-    /// <summary>Its number among the methods, from 1 on.</summary>
-    public int Number { get; set; }
-
     /// <summary>What the audit log calls it, if it is for administrators and written there; otherwise null.</summary>
     public string? Action { get; set; }
 
-    /// <summary>Whether it is about rows, and how: it counts as the node's load then.</summary>
-    public bool IsOfRows => Name.StartsWith("KV/", StringComparison.Ordinal) && Name != "KV/Compact";
-
-    /// <summary>Whether it writes rows.</summary>
-    public bool IsWrite => IsOfRows && Name != "KV/Range";
-
     /// <summary>Whether a client needs no token for it.</summary>
     public bool IsOpen { get; init; }
-
-    /// <summary>Whether its client, or the node, sends more than one message.</summary>
-    public virtual bool IsStream => false;
 
     /// <summary>Answers a call.</summary>
     /// <param name="call">Its circumstances.</param>

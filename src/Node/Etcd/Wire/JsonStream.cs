@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Text;
 using System.Text.Json;
 using Google.Protobuf;
+using RaftCluster.Node.Rpc;
 using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Etcd.Wire;

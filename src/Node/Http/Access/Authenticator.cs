@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Text;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Security;
 using RaftCluster.StateMachine;
@@ -36,7 +37,7 @@ internal sealed class Authenticator(AdminTokens admins, IStateMachine store, Rea
     /// <summary>Who asks, as this node knows now; null for nobody that it knows.</summary>
     public Caller? Find(in Credentials shown) =>
         shown.Name is not { } name ? Find(shown.Authorization)
-        : Configuration.NodeName.IsValid(name) && Read(name) is { } row ? PassOf(name, row)
+        : NodeName.IsValid(name) && Read(name) is { } row ? PassOf(name, row)
         : null;
 
     /// <summary>Who asks, after this node has seen what was written before the request came.</summary>
@@ -106,7 +107,7 @@ internal sealed class Authenticator(AdminTokens admins, IStateMachine store, Rea
 
     /// <summary>The name that a token begins with; null when it is none of those that have one.</summary>
     private static string? NameIn(ReadOnlySpan<char> token) =>
-        token.LastIndexOf('.') is var dot and > 0 && token[..dot].ToString() is var name && Configuration.NodeName.IsValid(name) ? name : null;
+        token.LastIndexOf('.') is var dot and > 0 && token[..dot].ToString() is var name && NodeName.IsValid(name) ? name : null;
 
     private Caller? Find(string name, ReadOnlySpan<char> secret) => Read(name) is { } row && row.Has(secret) ? PassOf(name, row) : null;
 

@@ -18,8 +18,8 @@ internal sealed record Scope(string Table, string Prefix)
         scope = slash < 0 ? new Scope(text, "") : new Scope(text[..slash], text[(slash + 1)..]);
         return TablePath.Check("on", scope.Table) is not null
             ? $"'{text}' begins with no name of a table: TABLE or TABLE/BEGINNING-OF-KEYS is expected, as kv/app/"
-            : Encoding.UTF8.GetByteCount(scope.Prefix) > EntryCodec.MaximumKeyLength
-                ? $"'{text}' has more than the {EntryCodec.MaximumKeyLength} bytes of a key behind its table"
+            : Encoding.UTF8.GetByteCount(scope.Prefix) > FieldLimits.MaximumKeyLength
+                ? $"'{text}' has more than the {FieldLimits.MaximumKeyLength} bytes of a key behind its table"
                 : null;
     }
 

@@ -35,9 +35,9 @@ internal sealed class BatchItem : Change
     {
         get
         {
-            var ofConditions = _input.If.Any(condition => condition.IsOfAmount) ? EntryCodec.FormatOfAmounts : (byte)0;
+            var ofConditions = _input.If.Any(condition => condition.IsOfAmount) ? EntryFormats.OfAmounts : (byte)0;
             var format = _input.Else.Aggregate(_input.Then.Aggregate(ofConditions, Later), Later);
-            return format > EntryCodec.FormatOfTransactions ? format : (byte)0;
+            return format > EntryFormats.OfTransactions ? format : (byte)0;
 
             static byte Later(byte format, OperationInput operation) => Math.Max(format, operation.Stated.OldestFormat());
         }

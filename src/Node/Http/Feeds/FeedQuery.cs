@@ -93,9 +93,9 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
     {
         table = query.Take("table");
         var length = table is null ? 1 : Encoding.UTF8.GetByteCount(table);
-        return length is >= 1 and <= EntryCodec.MaximumTableLength
+        return length is >= 1 and <= FieldLimits.MaximumTableLength
             ? null
-            : Problem.Malformed("table", $"table has {length} bytes: a table's name has 1 to {EntryCodec.MaximumTableLength}");
+            : Problem.Malformed("table", $"table has {length} bytes: a table's name has 1 to {FieldLimits.MaximumTableLength}");
     }
 
     private static Problem? ReadOperations(in QueryParameters query, out ChangeOperation[] operations)

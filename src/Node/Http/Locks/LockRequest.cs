@@ -87,8 +87,8 @@ internal static class LockRequest
             return Problem.Malformed("guard", $"guard '{starred}' ends in *, which would stand for itself: '{starred.TrimEnd('*')}' guards every key that begins so");
         }
 
-        return prefixes.Any(prefix => Encoding.UTF8.GetByteCount(prefix) > EntryCodec.MaximumKeyLength)
-            ? Problem.Malformed("guard", $"guard has at most {EntryCodec.MaximumKeyLength} bytes, as a key has")
+        return prefixes.Any(prefix => Encoding.UTF8.GetByteCount(prefix) > FieldLimits.MaximumKeyLength)
+            ? Problem.Malformed("guard", $"guard has at most {FieldLimits.MaximumKeyLength} bytes, as a key has")
             : null;
     }
 }

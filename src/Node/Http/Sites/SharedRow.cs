@@ -94,7 +94,7 @@ internal sealed class SharedResolution(string table, byte[] key, JsonElement? va
         }
 
         // It is stamped where it is applied: another write may come before.
-        return Plan.Propose(EntryCodec.EncodeTransactionOf(EntryCodec.FormatOfLeaderless, new Transaction(
+        return Plan.Propose(EntryCodec.EncodeTransactionOf(EntryFormats.OfLeaderless, new Transaction(
             found.Requirement is { } requirement ? [requirement] : [],
             [],
             [new Operation.MergeRow(found.Name, SharedRecord.Resolve(key, seen, value is null ? (ReadOnlyMemory<byte>?)null : row).ToArray())],

@@ -1,5 +1,4 @@
 using System.Globalization;
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Sites;
 

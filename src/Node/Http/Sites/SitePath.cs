@@ -1,5 +1,5 @@
 using System.Text;
-using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Http.Sites;
 

@@ -61,7 +61,7 @@ internal sealed class SitePut(string name, ImmutableArray<Uri> urls) : Write
         var put = urls.IsEmpty
             ? new OwnSite(name, call.Api.History.ClusterId).ToPut()
             : (known is null ? new SiteRow(name, urls, null, 0, []) : known with { Urls = urls }).ToPut();
-        return Plan.Propose(EntryCodec.EncodeTransactionOf(EntryCodec.FormatOfLeaderless, Transaction.Of(put)));
+        return Plan.Propose(EntryCodec.EncodeTransactionOf(EntryFormats.OfLeaderless, Transaction.Of(put)));
     }
 
     /// <inheritdoc/>

@@ -13,7 +13,7 @@ public sealed class RehearsalTests
     {
         var ring = new LogRing(TimeProvider.System);
 
-        await Rehearsal.RunAsync(ring.CreateLogger("Node"), TimeProvider.System, TestContext.Current.CancellationToken);
+        await Rehearsal.RunAsync(ring.CreateLogger("Node"), new LogRing(TimeProvider.System), TimeProvider.System, TestContext.Current.CancellationToken);
 
         Assert.Contains("rehearsed an election and a hand-over in ", Assert.Single(ring.Read(2)), StringComparison.Ordinal);
     }
@@ -25,7 +25,7 @@ public sealed class RehearsalTests
         using var stop = new CancellationTokenSource();
         await stop.CancelAsync();
 
-        await Rehearsal.RunAsync(ring.CreateLogger("Node"), TimeProvider.System, stop.Token);
+        await Rehearsal.RunAsync(ring.CreateLogger("Node"), new LogRing(TimeProvider.System), TimeProvider.System, stop.Token);
 
         Assert.Empty(ring.Read(1));
     }

@@ -100,7 +100,7 @@ public sealed class ConflictTests
         var version = new RowVersion(Stamp.At(time, OtherSite), IsDelete: false, Encoding.UTF8.GetBytes(value));
         var record = new SharedRecord(Encoding.UTF8.GetBytes(key), RowVersions.Of(Seen.Nothing, [version]));
         Assert.IsType<Proposal.Done>(await node.Consensus.ProposeAsync(
-            EntryCodec.EncodeTransactionOf(EntryCodec.FormatOfLeaderless, Transaction.Of(new Operation.MergeRow("t", record.ToArray()))),
+            EntryCodec.EncodeTransactionOf(EntryFormats.OfLeaderless, Transaction.Of(new Operation.MergeRow("t", record.ToArray()))),
             Durability.Quorum,
             TestContext.Current.CancellationToken));
     }

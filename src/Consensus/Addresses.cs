@@ -1,0 +1,116 @@
+using System.Globalization;
+using System.Net;
+using System.Text;
+
+namespace RaftCluster.Node.Consensus;
+
+/// <summary>Reads and shows the addresses of nodes.</summary>
+internal static class Addresses
+{
+    /// <summary>With its scheme and port it must fit into 255 bytes of a configuration.</summary>
+    private const int LongestName = 230;
+
+    private const string NoPeer = "is no HOST:PORT";
+    private const string ForAll = "can't be told to others: state the address of one interface";
+
+    /// <summary>Reads the base URL of a node: <c>http://HOST:PORT</c> or <c>https://HOST:PORT</c>, the host an IP address, <c>localhost</c>, or a DNS name.</summary>
+    /// <returns>What is wrong with it, or null.</returns>
+    public static string? ReadUrl(string text, out Uri url)
+    {
+        if (ReadBase(text, out url) is { } wrong)
+        {
+            return wrong;
+        }
+
+        return IsForAll(url.Host) ? ForAll
+            : AddressOf(url.Host) is null && !IsName(url.Host) ? "needs an IP address as its host, or a DNS name of at most 230 ASCII characters"
+            : null;
+    }
+
+    /// <summary>Reads a base URL of whom nobody else is told.</summary>
+    /// <returns>What is wrong with it, or null.</returns>
+    public static string? ReadBase(string text, out Uri url)
+    {
+        url = null!;
+        if (!Uri.TryCreate(text, UriKind.Absolute, out var read) || (read.Scheme != Uri.UriSchemeHttp && read.Scheme != Uri.UriSchemeHttps))
+        {
+            return "is no http://HOST:PORT";
+        }
+
+        if (read.AbsolutePath != "/" || read.Query.Length > 0 || read.Fragment.Length > 0 || read.UserInfo.Length > 0)
+        {
+            return "has more than http://HOST:PORT";
+        }
+
+        if (read.Port == 0)
+        {
+            return "needs a port";
+        }
+
+        url = new Uri(read.GetLeftPart(UriPartial.Authority));
+        return null;
+    }
+
+    /// <summary>Reads <c>HOST:PORT</c>, the host an IP address, <c>localhost</c>, or a DNS name.</summary>
+    /// <returns>What is wrong with it, or null.</returns>
+    public static string? ReadPeer(string text, out PeerAddress peer)
+    {
+        peer = null!;
+        var colon = text.LastIndexOf(':');
+        if (colon < 1 || !ushort.TryParse(text.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out var port) || port == 0)
+        {
+            return NoPeer;
+        }
+
+        var host = text[..colon].ToLowerInvariant();
+        if (IPEndPoint.TryParse(text, out var read) && read.Port == port)
+        {
+            peer = read;
+        }
+        else if (IsName(host))
+        {
+            peer = new PeerAddress(host == "localhost" ? "127.0.0.1" : host, port);
+        }
+        else
+        {
+            return NoPeer;
+        }
+
+        return IsForAll(peer.Host) ? ForAll : null;
+    }
+
+    /// <summary>Whether a member is known by no name.</summary>
+    public static bool IsIp(Member member) => AddressOf(member.Url.Host) is not null && member.Peer.Ip is not null;
+
+    /// <summary>Where a node listens; it was seen to be an address (<see cref="CheckListen"/>).</summary>
+    /// <param name="told">The host that others are told.</param>
+    /// <param name="port">The port.</param>
+    /// <param name="listen">The address to listen on; null for the one that others are told.</param>
+    public static IPEndPoint ListenPoint(string told, int port, IPAddress? listen) =>
+        new(listen ?? AddressOf(told) ?? throw new ArgumentException("a name, and no address to listen on", nameof(told)), port);
+
+    /// <summary>Whether it is known where to listen: of a name that others are told, only <c>--listen</c> can say.</summary>
+    /// <returns>What is wrong, or null.</returns>
+    public static string? CheckListen(Uri http, PeerAddress peer, IPAddress? listen) =>
+        listen is null && Array.Find([http.Host, peer.Host], host => AddressOf(host) is null) is { } name
+            ? $"{name} is a name: --listen must say on which address of this machine to listen (0.0.0.0 for all)"
+            : null;
+
+    /// <summary>A base URL without a slash at the end.</summary>
+    public static string Show(Uri url) => url.GetLeftPart(UriPartial.Authority);
+
+    /// <summary>A member as the option <c>--members</c> has it.</summary>
+    public static string Show(Member member) =>
+        string.Create(CultureInfo.InvariantCulture, $"{member.Id}={Show(member.Url)}/{member.Peer}");
+
+    /// <summary>Whether a host is a DNS name: one whose last part is a number was meant to be an address.</summary>
+    private static bool IsName(string host) => host.Length <= LongestName && Ascii.IsValid(host)
+        && Uri.CheckHostName(host) == UriHostNameType.Dns
+        && !host[(host.TrimEnd('.').LastIndexOf('.') + 1)..].All(char.IsAsciiDigit);
+
+    private static bool IsForAll(string host) =>
+        AddressOf(host) is { } address && (address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any));
+
+    private static IPAddress? AddressOf(string host) =>
+        host == "localhost" ? IPAddress.Loopback : IPAddress.TryParse(host, out var address) ? address : null;
+}

@@ -1,0 +1,13 @@
+using RaftCluster.Node.Consensus.Members;
+
+namespace RaftCluster.Node.Consensus;
+
+/// <summary>Changes the members of the cluster.</summary>
+public interface IMembership
+{
+    /// <summary>Changes who the members are, on this node, which must be the leader.</summary>
+    /// <param name="change">What is asked for.</param>
+    /// <param name="cancellation">Cancelled when the caller waits no longer: the answer is then unknown unless nothing was proposed yet.</param>
+    /// <returns>Done, refused with the reason, or unknown. Never throws for what the cluster does.</returns>
+    ValueTask<MembershipAnswer> ChangeMembersAsync(MemberChange change, CancellationToken cancellation);
+}

@@ -1,0 +1,28 @@
+namespace RaftCluster.Node.Consensus;
+
+/// <summary>Tells a reader when this copy is fresh enough.</summary>
+public interface IReadIndex
+{
+    /// <summary>
+    /// Proves with a round to a majority, begun after this call, that this cluster's leader (this node, or the one a
+    /// follower asks) leads now. All callers who wait at the same moment share a round.
+    /// </summary>
+    /// <returns>
+    /// The log index that a linearizable read must wait for, and when the proof began on this node's monotonic clock;
+    /// null when no leader could be confirmed before the deadline.
+    /// </returns>
+    ValueTask<ReadIndex?> ConfirmLeadershipAsync(CancellationToken cancellation);
+
+    /// <summary>Waits until the entry at <paramref name="index"/> is applied here.</summary>
+    /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
+    ValueTask WaitForAppliedAsync(long index, CancellationToken cancellation);
+
+    /// <summary>Waits until <paramref name="revision"/> is applied here.</summary>
+    /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
+    ValueTask WaitForRevisionAsync(long revision, CancellationToken cancellation);
+}
+
+/// <summary>A proof of leadership.</summary>
+/// <param name="Index">A read that waits for this index sees every write that was acknowledged before the proof began.</param>
+/// <param name="BegunAt">When the proof began: a <see cref="TimeProvider.GetTimestamp"/> of this node.</param>
+public readonly record struct ReadIndex(long Index, long BegunAt);

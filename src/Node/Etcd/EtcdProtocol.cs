@@ -1,0 +1,28 @@
+using RaftCluster.Node.Etcd.Wire;
+using RaftCluster.Node.Http;
+
+namespace RaftCluster.Node.Etcd;
+
+/// <summary>Puts etcd's API on the node's port. Its services are made by the first call, so a start takes no longer for them.</summary>
+internal sealed class EtcdProtocol : IOtherProtocol
+{
+    private EtcdServer? _server;
+
+    /// <inheritdoc/>
+    public bool Takes(HttpRequest request, string path) => EtcdServer.Is(request, path);
+
+    /// <inheritdoc/>
+    public ValueTask AnswerAsync(Call call, string path) => (_server ??= new EtcdServer(call.Api)).AnswerAsync(call, path);
+
+    /// <inheritdoc/>
+    public bool TryRefuse(HttpContext http, Problem problem)
+    {
+        var isGrpc = GrpcStream.Is(http.Request);
+        if (isGrpc)
+        {
+            GrpcStream.Refuse(http, problem);
+        }
+
+        return isGrpc;
+    }
+}

@@ -1,0 +1,65 @@
+using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Members;
+using RaftCluster.Node.Supervision;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Host;
+
+/// <summary>A history that is ahead of this machine's clock: the clock is not set yet, or a leader's was wrong once.</summary>
+internal static partial class ClockCheck
+{
+    private static readonly TimeSpan _untilClockIsLookedAt = TimeSpan.FromSeconds(1);
+
+    /// <summary>How often the other nodes are asked, in looks.</summary>
+    private const int AskEach = 5;
+
+    /// <summary>
+    /// Waits while the history is ahead of the clock. A machine that was just switched on sets its clock soon. When the other nodes' clocks
+    /// agree with this one's, it is the history that is wrong, and the node goes on: time stands still in it until the clocks have come there.
+    /// </summary>
+    /// <returns>False when the node was told to stop first.</returns>
+    public static async Task<bool> WaitAsync(
+        AppliedPosition applied, ConfigurationAt members, NodeOptions options, StopSignal stop, Supervisor supervisor, ILogger log, TimeProvider time)
+    {
+        using var stopped = new CancellationTokenSource();
+        _ = stop.Requested.ContinueWith(_ => stopped.Cancel(), TaskScheduler.Default);
+        var history = DateTimeOffset.UnixEpoch.AddTicks(applied.Time * TimeSpan.TicksPerMicrosecond);
+        try
+        {
+            for (var looks = 0; history - time.GetUtcNow() > options.MaxClockSkew; looks++)
+            {
+                if (options.AcceptHistoryTime
+                    || (looks % AskEach == 0 && await ClockSurvey.AgreesAsync(NodeHost.OptionsOf(options), members, time, stopped.Token)))
+                {
+                    LogHistoryAhead(log, options.Node, Show(history), Show(time.GetUtcNow()));
+                    return true;
+                }
+
+                if (looks == 0)
+                {
+                    LogWaitsForClock(log, options.Node, Show(time.GetUtcNow()), Show(history));
+                }
+
+                supervisor.Say($"waits for this machine's clock, which says {Show(time.GetUtcNow())}, to reach its history, {Show(history)}");
+                await Task.Delay(_untilClockIsLookedAt, time, stopped.Token);
+            }
+
+            return true;
+        }
+        catch (OperationCanceledException) when (stopped.IsCancellationRequested)
+        {
+            return false;
+        }
+    }
+
+    private static string Show(DateTimeOffset at) => at.ToString("u", System.Globalization.CultureInfo.InvariantCulture);
+
+    [LoggerMessage(6, LogLevel.Warning, "node {Node} waits: this machine's clock says {Now}, and its history has come to {History}. Set the clock. "
+        + "If it is right, a leader's clock was once ahead: start with --accept-history-time, and the node goes on at once")]
+    private static partial void LogWaitsForClock(ILogger log, string node, string now, string history);
+
+    [LoggerMessage(7, LogLevel.Warning, "node {Node} goes on though its history has come to {History} and the clocks say {Now}: "
+        + "until then its changes have the time {History}, no history grows old, and finished requests are remembered")]
+    private static partial void LogHistoryAhead(ILogger log, string node, string history, string now);
+}

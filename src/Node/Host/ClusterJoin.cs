@@ -1,0 +1,119 @@
+using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.Node.Faults;
+using RaftCluster.Node.Membership;
+
+namespace RaftCluster.Node.Host;
+
+/// <summary>A new node's way into a cluster: it asks any member, is told who the members are, and notes that before it serves.</summary>
+internal static partial class ClusterJoin
+{
+    private static readonly TimeSpan _firstPause = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan _longestPause = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _checkPatience = TimeSpan.FromSeconds(2);
+
+    /// <summary>Joins, however long that takes; the folder is the node's own then.</summary>
+    /// <param name="options">The node's options.</param>
+    /// <param name="folder">Its folder, which is nobody's yet.</param>
+    /// <param name="time">The clock.</param>
+    /// <param name="log">Where it logs.</param>
+    /// <param name="stop">Ends it.</param>
+    /// <returns>Why it can't; null when it has.</returns>
+    /// <exception cref="OperationCanceledException">The node was told to stop first.</exception>
+    public static async Task<StartFault?> RunAsync(
+        NodeOptions options, DataFolder folder, TimeProvider time, ILogger log, CancellationToken stop)
+    {
+        using var client = new MembersClient(options.Security, static () => []);
+        using var waiting = new JoinWaiting(options, time);
+        for (var pause = _firstPause; ; pause = pause * 2 < _longestPause ? pause * 2 : _longestPause)
+        {
+            switch (await client.JoinAsync(options.Join!, options, stop))
+            {
+                case MembersReply.Done { Members: var members }:
+                    return Settle(options, folder, members);
+                case MembersReply.Refused no:
+                    return new StartFault(ExitCode.JoinRefused, $"{options.Node} can't join: {no.Why}");
+                case MembersReply.NotNow { Why: var why } when why != waiting.Reason:
+                    await waiting.TellAsync(why);
+                    LogNotNow(log, options.Node, why);
+                    break;
+            }
+
+            await Task.Delay(pause, time, stop);
+        }
+    }
+
+    /// <summary>
+    /// Looks for the cluster that one of those who would begin it belongs to: it may have been removed since, or have lost its disk, or the
+    /// cluster may have been restored under another id.
+    /// </summary>
+    /// <returns>Through whom it can be joined; null when there is none.</returns>
+    /// <exception cref="OperationCanceledException">The node was told to stop first.</exception>
+    public static async Task<Uri?> FindAsync(NodeOptions options, CancellationToken stop)
+    {
+        using var client = new MembersClient(options.Security, static () => []);
+        using var expiry = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        expiry.CancelAfter(_checkPatience);
+        // What --join names may be this node, or be away.
+        var others = options.Members.Where(member => member.Id != options.Node).Select(member => member.Url).Prepend(options.Join!).Distinct();
+        var found = await Task.WhenAll(others.Select(async at =>
+        {
+            try
+            {
+                return await client.ListAsync(at, expiry.Token, "300ms") is MembersReply.Done or MembersReply.Refused { ByNode: true } ? at : null;
+            }
+            catch (OperationCanceledException) when (!stop.IsCancellationRequested)
+            {
+                return null;
+            }
+        }));
+        return found.FirstOrDefault(at => at is not null);
+    }
+
+    /// <summary>
+    /// Sees that a folder which has a member's data already is not another cluster's than the one it is to join. A node that
+    /// can't be asked now is no reason not to start: the folder knows the way to its own cluster.
+    /// </summary>
+    /// <returns>Why it must not be used; null when it may.</returns>
+    public static async Task<StartFault?> CheckAsync(NodeOptions options, DataFolder folder)
+    {
+        using var client = new MembersClient(options.Security, static () => []);
+        using var expiry = new CancellationTokenSource(_checkPatience);
+        try
+        {
+            return await client.ListAsync(options.Join!, expiry.Token) is MembersReply.Done { Members: var members }
+                && members.ClusterId != folder.Identity.ClusterId
+                ? new StartFault(
+                    ExitCode.DataFolder,
+                    $"data folder {folder.Path} belongs to cluster {folder.Identity.ClusterId}, and the one to join is {members.ClusterId}: "
+                    + "name another folder, or remove this one if nothing was ever written to it")
+                : null;
+        }
+        catch (OperationCanceledException)
+        {
+            return null;
+        }
+    }
+
+    private static StartFault? Settle(NodeOptions options, DataFolder folder, MembersBody members)
+    {
+        var identity = NodeIdentity.Of(options with
+        {
+            Cluster = members.Cluster,
+            ClusterId = members.Id!.Value,
+            Members = [.. members.ToConfiguration().Configuration.Members.Select(member => member.Member)],
+        }) with
+        { Epoch = members.Epoch };
+        if (options.Stated.Cluster && options.Cluster != members.Cluster)
+        {
+            return new StartFault(ExitCode.JoinRefused, $"{options.Node} can't join: the cluster is '{members.Cluster}', not '{options.Cluster}'");
+        }
+
+        // The identity last: with it the folder counts as this node's, and the members must be known by then.
+        NodeStorage.Join(folder.Path, members.ToConfiguration());
+        return folder.Claim(identity, options.Stated);
+    }
+
+    [LoggerMessage(11, LogLevel.Warning, "node {Node} could not join yet, and goes on trying: {Reason}")]
+    private static partial void LogNotNow(ILogger log, string node, string reason);
+}

@@ -1,0 +1,86 @@
+using System.Net.Sockets;
+using System.Text;
+using Microsoft.Extensions.Logging.Abstractions;
+using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Connections;
+using RaftCluster.Node.Http;
+using RaftCluster.Node.Http.Listening;
+using RaftCluster.Node.Tables;
+
+namespace RaftCluster.Node.Host;
+
+/// <summary>
+/// What a node answers at its HTTP address while it waits to join: that it lives, so that no supervisor ends it, and that it serves nothing yet.
+/// </summary>
+/// <param name="options">The node's options.</param>
+/// <param name="time">The clock.</param>
+internal sealed class JoinWaiting(NodeOptions options, TimeProvider time) : IDisposable
+{
+    private ApiListener? _listener;
+
+    /// <summary>Why it waits, as it was last told; null while it does not.</summary>
+    public string? Reason { get; private set; }
+
+    /// <summary>It has to wait. Where the address can't be listened on, the node says so once it has joined.</summary>
+    public async Task TellAsync(string reason)
+    {
+        var isFirst = Reason is null;
+        Reason = reason;
+        if (!isFirst)
+        {
+            return;
+        }
+
+        try
+        {
+            _listener = await ApiListener.StartAsync(
+                options.HttpEndPoint,
+                AnswerAsync,
+                NullLoggerFactory.Instance,
+                time,
+                new NodeConnections(ConnectionLimits.OfProcess(options.MaxConnections), NullLoggerFactory.Instance, time).Http,
+                options.Security.Certificates?.ForClients);
+        }
+        catch (Exception taken) when (taken is IOException or SocketException or ArgumentException)
+        {
+            // It waits all the same.
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _listener?.Dispose();
+
+    private async Task AnswerAsync(HttpContext context)
+    {
+        var (path, response) = (context.Request.Path.Value, context.Response);
+        var lives = path == "/livez";
+        var why = $"this node waits until the cluster lets it join: {Reason}";
+        response.Headers[HeaderNames.Node] = options.Node;
+        response.Headers.CacheControl = "no-store";
+        response.StatusCode = lives ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
+        if (!lives)
+        {
+            response.Headers.RetryAfter = "1";
+        }
+
+        var isProbe = lives || path == "/readyz";
+        response.ContentType = isProbe ? "text/plain; charset=utf-8" : "application/problem+json";
+        await response.Body.WriteAsync(
+            lives ? "ok\n"u8.ToArray()
+            : isProbe ? Encoding.UTF8.GetBytes($"[-]joined: {why}\nreadyz failed\n")
+            : JsonText.Write(json =>
+            {
+                var (code, title) = Statuses.Text(ProblemCode.NotCaughtUp);
+                json.WriteStartObject();
+                json.WriteString("type", $"/problems/{code}");
+                json.WriteString("title", title);
+                json.WriteNumber("status", response.StatusCode);
+                json.WriteString("detail", why);
+                json.WriteString("code", code);
+                json.WriteString("outcome", Statuses.Text(ProblemOutcome.NotApplied));
+                json.WriteBoolean("retryable", true);
+                json.WriteEndObject();
+            }),
+            context.RequestAborted);
+    }
+}

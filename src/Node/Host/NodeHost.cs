@@ -1,0 +1,255 @@
+using System.Net.Sockets;
+using System.Runtime.CompilerServices;
+using RaftCluster.Node.Auditing;
+using RaftCluster.Node.Backups;
+using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Connections;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Elections;
+using RaftCluster.Node.Consensus.Raft;
+using RaftCluster.Node.Consensus.Rehearsals;
+using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.Node.Consistency;
+using RaftCluster.Node.Diagnosis;
+using RaftCluster.Node.Faults;
+using RaftCluster.Node.Http;
+using RaftCluster.Node.Http.Listening;
+using RaftCluster.Node.Leaderless;
+using RaftCluster.Node.Leases;
+using RaftCluster.Node.Membership;
+using RaftCluster.Node.Retention;
+using RaftCluster.Node.Space;
+using RaftCluster.Node.Supervision;
+using RaftCluster.Node.Tracing;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Host;
+
+/// <summary>
+/// Builds a node in a folder that is its own. Storage, agreement and the API come up in this order. Each stage runs the next
+/// within its <c>using</c>s, so the parts go down in the other order, whichever stage fails.
+/// </summary>
+internal sealed partial class NodeHost(
+    NodeOptions options,
+    DataFolder folder,
+    NodeDiagnosis diagnosis,
+    StopSignal stop,
+    Supervisor supervisor,
+    ILoggerFactory logging,
+    ILogger log,
+    TimeProvider time)
+{
+    /// <summary>Whose methods a node first waits in when it leads, or ceases to.</summary>
+    private static readonly Type[] _ofLeaders =
+    [
+        typeof(Dispatcher), typeof(WriteRow), typeof(Writes), typeof(Proposals), typeof(Proposer), typeof(PersistentLog),
+        typeof(HandOver), typeof(ConsensusNode), typeof(FollowerReadIndex), typeof(LeaseKeeper), typeof(LeaderWatch), typeof(VoterMatches),
+        typeof(Ballots), typeof(RaftNode),
+    ];
+
+    /// <summary>How long each step of a stop may take before it is cut short.</summary>
+    private static readonly TimeSpan _stepOfStop = TimeSpan.FromSeconds(5);
+
+    /// <summary>Opens the log and the rows, and runs the node on them until it is told to stop.</summary>
+    /// <returns>Why it could not start or go on; null after a clean stop.</returns>
+    public async Task<StartFault?> RunAsync()
+    {
+        using var audit = AuditLog.Of(options, folder.Path, time);
+        // Beside the opening of log and rows: a start takes no longer for it.
+        var noted = Task.Run(() => NoteStartAsync(audit));
+        try
+        {
+            await using var storage = await NodeStorage.OpenAsync(
+                folder.Path,
+                options.Members,
+                options.Rebuild,
+                OptionsOf(options).SegmentBytes,
+                warn: what => LogSetAside(log, options.Node, what),
+                synced: diagnosis.Synced);
+            return await noted ?? await RunOnAsync(storage, audit);
+        }
+        catch (StorageException unusable)
+        {
+            _ = await noted;
+            return new StartFault(StorageFaults.ExitCodeOf(unusable.Fault), OneLine.Of(unusable));
+        }
+    }
+
+    /// <summary>Checks the options against what is stored, and opens agreement.</summary>
+    private async Task<StartFault?> RunOnAsync(NodeStorage storage, AuditLog audit)
+    {
+        try
+        {
+            if (StartChecks.MembershipFault(storage, options, folder, log) is { } early)
+            {
+                return early;
+            }
+
+            if (!await ClockCheck.WaitAsync(storage.Rows.Applied, storage.Newest, options, stop, supervisor, log, time))
+            {
+                return null;
+            }
+
+            options = StartChecks.AddressesIn(options, storage.Newest.Configuration, folder.Identity);
+            if (StartChecks.ListenFault(options) is { } nowhere)
+            {
+                return nowhere;
+            }
+
+            options.Security.Certificates?.BeOf(options.Self);
+            await using var space = new NodeSpace(
+                options.Node,
+                folder.Path,
+                () => storage.RowsFolder,
+                options.DiskReserve,
+                new FolderVolume(folder.Path),
+                time,
+                logging.CreateLogger("RaftCluster.Node.Space"))
+            {
+                Working = () => storage.Rows.WorkingRoom,
+                // What the store does behind the scenes leaves the reserve alone.
+                Looked = room => storage.Rows.Limit(room.Free - room.Reserve),
+            };
+            // Its libraries are loaded with it, and only then.
+            using IDisposable? traces = options.Otlp is null ? null : StartTraces(options, logging, time);
+            await using var consensus = ConsensusNode.Open(
+                OptionsOf(options) with { Room = () => space.Room, Measures = diagnosis.Metrics.Consensus }, storage, logging, time);
+            return await ServeAsync(storage.Rows, space, consensus, audit);
+        }
+        catch (StorageException damaged) when (damaged.Fault == StorageFault.Corrupt)
+        {
+            // The rows opened, so the next start would come as far as this one, and no further.
+            return new StartFault(ExitCode.Corrupt, storage.NoteDamage(OneLine.Of(damaged)));
+        }
+    }
+
+    /// <summary>Listens, and starts all that works in the background.</summary>
+    private async Task<StartFault?> ServeAsync(RowStore store, NodeSpace space, ConsensusNode consensus, AuditLog audit)
+    {
+        try
+        {
+            await using var leases = new LeaseKeeper(consensus, store, time);
+            store.LeaseListener = leases;
+            var connections = new NodeConnections(ConnectionLimits.OfProcess(options.MaxConnections), logging, time);
+            await using var leaderless = new LeaderlessNode(
+                folder.Path, consensus, store, consensus.Clock, logging.CreateLogger("RaftCluster.Node.Leaderless"));
+            await using var peers = await PeerListener.StartAsync(
+                options.PeerEndPoint, consensus.ServePeerAsync, logging, time, connections.Peers, options.Security.Certificates?.ForPeers);
+            var history = new History(options.ClusterId, folder.Identity.Epoch);
+            using var backups = new BackupSource(options, history, consensus, store, consensus, consensus.Clock) { GatherCopies = leaderless.GatherAsync };
+            await using var api = await ApiServer.StartAsync(
+                options, history, consensus, store, leases, backups, folder.CheckWritable, logging, time, space, diagnosis, audit, connections, leaderless);
+            await consensus.StartAsync();
+            leases.Start();
+            await using var retention = new HistoryRetention(
+                new RetentionPolicy(options.KeepHistory, options.KeepRevisions),
+                options.SweepRate,
+                consensus,
+                store,
+                consensus.Clock,
+                logging.CreateLogger("RaftCluster.Node.Retention"),
+                room: space.Look);
+            await using var keeper = options.BackupFolder is { } target
+                ? BackupKeeper.Start(
+                    backups,
+                    new BackupSchedule(Path.GetFullPath(target), options.BackupEvery, options.BackupKeep, options.BackupIncrements),
+                    consensus,
+                    audit,
+                    consensus.Clock,
+                    logging.CreateLogger("RaftCluster.Node.Backups"))
+                : null;
+            LogServing(log, options.Node, options.Cluster, Addresses.Show(options.Http), options.Peer.ToString(), Product.Version);
+            using var playing = new CancellationTokenSource();
+            var rehearsal = Rehearsal.IsOfUse
+                ? Rehearsal.WhenCalmAsync(consensus, log, new LogRing(time), time, _ofLeaders.Concat(ApiListener.OfRequests()), playing.Token)
+                : Task.CompletedTask;
+            await using var announcer = AddressAnnouncer.Start(options, consensus, time, log);
+            var signs = WatchdogNotifier.Start(options, supervisor, consensus, time, log);
+            await Task.WhenAny(stop.Requested, consensus.Removed);
+            var removed = consensus.Removed.IsCompletedSuccessfully ? await consensus.Removed : null;
+            // No heartbeat is sent any more: a stop that hangs is ended by the time a stop may take.
+            await signs.DisposeAsync();
+            await playing.CancelAsync();
+            supervisor.Stopping(removed is null ? "hands over, and finishes what is under way" : removed);
+            await StopAsync(api, consensus);
+            await rehearsal;
+            return removed is null ? null : new StartFault(ExitCode.Removed, removed);
+        }
+        catch (Exception taken) when (taken is SocketException or IOException { InnerException: InvalidOperationException or SocketException })
+        {
+            return new StartFault(
+                ExitCode.Address, $"{options.HttpEndPoint} or {options.PeerEndPoint} can't be listened on: {OneLine.Of(taken)}");
+        }
+    }
+
+    private async Task<StartFault?> NoteStartAsync(AuditLog audit)
+    {
+        try
+        {
+            await audit.NoteAsync(AuditAction.Start(options));
+            return null;
+        }
+        catch (Exception failed) when (AuditLog.IsFailure(failed))
+        {
+            return new StartFault(ExitCode.DataFolder, $"the audit log {audit.Path} can't be written: {OneLine.Of(failed)}");
+        }
+    }
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private static TraceExport StartTraces(NodeOptions options, ILoggerFactory logging, TimeProvider time) =>
+        TraceExport.Start(options, logging.CreateLogger("RaftCluster.Node.Tracing"), time);
+
+    /// <summary>Lets clients and the other nodes go on without a gap: hands over first, then finishes, then falls silent.</summary>
+    private async Task StopAsync(ApiServer api, ConsensusNode consensus)
+    {
+        LogStopping(log, options.Node);
+        api.BeginStop();
+        await InTimeAsync(consensus.ResignAsync);
+        await InTimeAsync(token => new ValueTask(api.StopAsync(token)));
+        await InTimeAsync(token => new ValueTask(consensus.StopAsync(token)));
+    }
+
+    /// <summary>A step that takes too long is cut short: what it would have finished is unknown to its caller, not lost.</summary>
+    private async Task InTimeAsync(Func<CancellationToken, ValueTask> step)
+    {
+        using var expiry = CancellationTokenSource.CreateLinkedTokenSource(stop.Hurry);
+        expiry.CancelAfter(_stepOfStop);
+        try
+        {
+            await step(expiry.Token);
+        }
+        catch (OperationCanceledException) when (expiry.IsCancellationRequested)
+        {
+            // The next step goes on from here.
+        }
+    }
+
+    /// <summary>The options that concern agreement.</summary>
+    public static ConsensusOptions OptionsOf(NodeOptions options) => new()
+    {
+        Self = options.Self,
+        Members = options.Members,
+        ClusterId = options.ClusterId,
+        Elsewhere = id => options.StatedAddresses.FirstOrDefault(member => member.Id == id)?.Peer,
+        Protection = options.Security.Certificates,
+        ElectionTimeout = options.ElectionTimeout,
+        HeartbeatInterval = options.HeartbeatInterval,
+        Failover = options.Failover,
+        StateVersion = options.StateVersion,
+        MaximumClockSkew = options.MaxClockSkew,
+        SnapshotBytes = options.SnapshotLog,
+        SnapshotInterval = options.SnapshotInterval,
+        KeptLogBytes = options.KeepLog,
+        SnapshotBytesPerSecond = options.SnapshotRate,
+        SnapshotBytesAtOnce = options.SnapshotAtOnce,
+    };
+
+    [LoggerMessage(1, LogLevel.Information, "node {Node} of cluster {Cluster} serves {Http}, and its peers at {Peer} (version {Version})")]
+    private static partial void LogServing(ILogger log, string node, string cluster, string http, string peer, string version);
+
+    [LoggerMessage(2, LogLevel.Information, "node {Node} stops: hands over, finishes what is under way")]
+    private static partial void LogStopping(ILogger log, string node);
+
+    [LoggerMessage(4, LogLevel.Error, "node {Node} {What}")]
+    private static partial void LogSetAside(ILogger log, string node, string what);
+}

@@ -1,0 +1,105 @@
+using System.Globalization;
+using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Diagnosis;
+using RaftCluster.Node.Faults;
+using RaftCluster.Node.Logging;
+using RaftCluster.Node.Security;
+using RaftCluster.Node.Supervision;
+
+namespace RaftCluster.Node.Host;
+
+/// <summary>The process around a <see cref="NodeHost"/>: signals, logging, the data folder and the exit code.</summary>
+internal static partial class NodeProcess
+{
+    /// <summary>Runs a node until it is told to stop.</summary>
+    /// <returns>One of <see cref="ExitCode"/>.</returns>
+    public static async Task<int> RunAsync(NodeOptions options, TimeProvider time)
+    {
+        using var stop = new StopSignal();
+        if (options.ExitWithParent)
+        {
+            ParentWatch.Start(stop);
+        }
+
+        var diagnosis = new NodeDiagnosis(time);
+        var levels = new LevelSwitch(options.LogLevel);
+        using var logging = NodeLogging.Create(options, time, levels, diagnosis.Log);
+        var log = logging.CreateLogger("RaftCluster.Node");
+        using var switching = levels.Listen(log);
+        foreach (var warning in options.Warnings)
+        {
+            LogOption(log, warning);
+        }
+
+        var supervisor = new Supervisor(log);
+        supervisor.Say(options.Join is null ? "opens its data" : $"opens its data, or joins through {Addresses.Show(options.Join)}");
+        DataFolder? folder = null;
+        var fault = NodeSecurity.Open(options.Tls, options.AdminTokenFile, time, log, out var security) ?? DataFolder.Open(options.Data, out folder);
+        options = options with { Security = security };
+        using (folder)
+        {
+            if (fault is null && folder is not null)
+            {
+                if (folder.IsOpenToOthers)
+                {
+                    LogOption(log, $"every user of this machine can enter {folder.Path}, and all rows are in it: 'chmod o= {folder.Path}' by its owner ends that");
+                }
+
+                fault = await ClaimAsync(options, folder, stop, log, time)
+                    ?? (folder.IsNew ? null : await new NodeHost(OptionsIn(options, folder.Identity), folder, diagnosis, stop, supervisor, logging, log, time).RunAsync());
+            }
+        }
+
+        if (fault is not null)
+        {
+            Console.Error.WriteLine($"raftcluster-node: {fault.Message}");
+            return fault.Code;
+        }
+
+        LogStopped(log, options.Node);
+        return ExitCode.Ok;
+    }
+
+    /// <summary>Makes the folder this node's own: as it was, as a member of a new cluster, or by joining one. It stays new when the node is told to stop first.</summary>
+    private static async Task<StartFault?> ClaimAsync(
+        NodeOptions options, DataFolder folder, StopSignal stop, ILogger log, TimeProvider time)
+    {
+        if (!folder.IsNew || options.Join is null)
+        {
+            return folder.Claim(NodeIdentity.Of(options), options.Stated)
+                ?? (options.Join is null || !options.Members.IsEmpty ? null : await ClusterJoin.CheckAsync(options, folder));
+        }
+
+        using var stopped = new CancellationTokenSource();
+        _ = stop.Requested.ContinueWith(_ => stopped.Cancel(), TaskScheduler.Default);
+        try
+        {
+            return (options.Members.IsEmpty ? options.Join : await ClusterJoin.FindAsync(options, stopped.Token)) is { } through
+                ? await ClusterJoin.RunAsync(options with { Join = through, Members = [] }, folder, time, log, stopped.Token)
+                : folder.Claim(NodeIdentity.Of(options), options.Stated);
+        }
+        catch (OperationCanceledException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>What was not stated is as the folder has it.</summary>
+    private static NodeOptions OptionsIn(NodeOptions options, NodeIdentity identity)
+    {
+        var initial = MemberList.Read(string.Join(',', identity.Members), static wrong => throw new InvalidDataException(wrong));
+        return options with
+        {
+            Cluster = identity.Cluster,
+            ClusterId = ulong.Parse(identity.ClusterId, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture),
+            Members = initial,
+        };
+    }
+
+    [LoggerMessage(3, LogLevel.Information, "node {Node} stopped")]
+    private static partial void LogStopped(ILogger log, string node);
+
+    [LoggerMessage(6, LogLevel.Warning, "{What}")]
+    private static partial void LogOption(ILogger log, string what);
+}

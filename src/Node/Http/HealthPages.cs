@@ -1,0 +1,50 @@
+using System.Text;
+using RaftCluster.Node.Supervision;
+
+namespace RaftCluster.Node.Http;
+
+/// <summary><c>GET /livez</c> and <c>/readyz</c>: whether the process works, and whether it can serve.</summary>
+internal static class HealthPages
+{
+    /// <summary>Answers <c>GET /livez</c>.</summary>
+    public static ValueTask AnswerLiveAsync(Call call) =>
+        AnswerAsync(call, "livez", [new Check("process", null)]);
+
+    /// <summary>Answers <c>GET /readyz</c>.</summary>
+    public static ValueTask AnswerReadyAsync(Call call) => AnswerAsync(call, "readyz", call.Api.Health.Checks());
+
+    private static ValueTask AnswerAsync(Call call, string name, Check[] checks)
+    {
+        var problem = call.Query.TakeSwitch("verbose", out var verbose) ?? call.Query.RefuseRest("verbose");
+        if (problem is not null)
+        {
+            return call.RefuseAsync(problem);
+        }
+
+        var failed = Array.Exists(checks, check => check.Wrong is not null);
+        var text = new StringBuilder();
+        foreach (var check in checks)
+        {
+            if (check.Wrong is not null)
+            {
+                text.Append("[-]").Append(check.Name).Append(": ").Append(check.Wrong).Append('\n');
+            }
+            else if (verbose)
+            {
+                text.Append("[+]").Append(check.Name).Append(": ok\n");
+            }
+        }
+
+        text.Append(failed ? $"{name} failed\n" : verbose ? $"{name} passed\n" : "ok\n");
+        call.SetHeaders(
+            failed ? StatusCodes.Status503ServiceUnavailable : StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
+        call.Response.ContentType = "text/plain; charset=utf-8";
+        call.Response.Headers.CacheControl = "no-store";
+        if (failed)
+        {
+            call.Response.Headers.RetryAfter = "1";
+        }
+
+        return call.EndAsync(Encoding.UTF8.GetBytes(text.ToString()));
+    }
+}

@@ -1,0 +1,15 @@
+namespace RaftCluster.Node.Http;
+
+/// <summary>Another protocol on the port of the HTTP API. It is offered the requests that no route takes.</summary>
+internal interface IOtherProtocol
+{
+    /// <summary>Whether a request is of this protocol.</summary>
+    bool Takes(HttpRequest request, string path);
+
+    /// <summary>Answers a request that it takes.</summary>
+    ValueTask AnswerAsync(Call call, string path);
+
+    /// <summary>Tells a refusal in its own way, if the client would not understand that of the HTTP API.</summary>
+    /// <returns>Whether it did.</returns>
+    bool TryRefuse(HttpContext http, Problem problem);
+}

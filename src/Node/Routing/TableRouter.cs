@@ -1,0 +1,60 @@
+using System.Collections.Frozen;
+using System.Text;
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Routing;
+
+/// <summary>
+/// Chooses who serves a table: the leader, or, where the definition says so, the copies themselves. As this node has applied the
+/// definitions; asked by each request, so what it knows is read again only when a definition was written. For any thread.
+/// </summary>
+internal sealed class TableRouter(IStateMachine store)
+{
+    private readonly Definitions _definitions = new();
+    private Known _known = new(-1, 0, FrozenDictionary<string, Table>.Empty, FrozenDictionary<long, Table>.Empty);
+
+    /// <summary>The tables without a leader.</summary>
+    public IReadOnlyCollection<Table> Leaderless => Newest().ByName.Values;
+
+    /// <summary>Finds a table without a leader.</summary>
+    /// <param name="name">Its name.</param>
+    /// <returns>Null when the leader serves it, or there is none.</returns>
+    public Table? FindLeaderless(string name) => Newest().ByName.GetValueOrDefault(name);
+
+    /// <summary>Whether a table without a leader was dropped, as far as this node has applied what was decided.</summary>
+    /// <param name="created">The revision that made it.</param>
+    public bool IsGone(long created) => Newest() is var known && created <= known.Revision && !known.ByRevision.ContainsKey(created);
+
+    private Known Newest()
+    {
+        var known = Volatile.Read(ref _known);
+        return known.Version == store.DefinitionsVersion ? known : Read();
+    }
+
+    private Known Read()
+    {
+        // First: what is written after this is read again.
+        var version = store.DefinitionsVersion;
+        using var rows = store.Read();
+        if (version == 0)
+        {
+            // Of a node that has no such table the others' definitions are not even read.
+            return _known = new Known(0, rows.Position.Revision, _known.ByName, _known.ByRevision);
+        }
+
+        var tables = rows.Range(SystemTables.Tables, KeyRange.All, rows.Position.Revision)
+            .Select(row => _definitions.Of(Encoding.UTF8.GetString(row.Key.Span), row))
+            .Where(table => table.Definition.Leaderless is not null)
+            .ToArray();
+        var known = new Known(
+            version,
+            rows.Position.Revision,
+            tables.ToFrozenDictionary(table => table.Name, StringComparer.Ordinal),
+            tables.ToFrozenDictionary(table => table.Created));
+        Volatile.Write(ref _known, known);
+        return known;
+    }
+
+    private sealed record Known(long Version, long Revision, FrozenDictionary<string, Table> ByName, FrozenDictionary<long, Table> ByRevision);
+}

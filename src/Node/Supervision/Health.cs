@@ -1,0 +1,92 @@
+using System.Globalization;
+using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Supervision;
+
+/// <summary>One thing that must be so for a node to be well.</summary>
+/// <param name="Name">Its name.</param>
+/// <param name="Wrong">What is wrong; null when nothing is.</param>
+internal readonly record struct Check(string Name, string? Wrong);
+
+/// <summary>Finds out whether the node can serve.</summary>
+/// <param name="consensus">Tells who leads.</param>
+/// <param name="store">Tells how far this copy is.</param>
+/// <param name="checkWritable">Tries the data folder: what is wrong with it, or null.</param>
+/// <param name="time">The clock.</param>
+internal sealed class Health(IConsensus consensus, IStateMachine store, Func<string?> checkWritable, TimeProvider time)
+{
+    /// <summary>How many committed entries a node may have yet to apply and still serve: a fraction of a second's work.</summary>
+    private const long Reach = 10_000;
+
+    /// <summary>The disk is tried at most this often, however often somebody asks.</summary>
+    private static readonly TimeSpan _writableFor = TimeSpan.FromSeconds(1);
+
+    /// <summary>After this time without an answer the disk counts as hanging, and not the machine as busy.</summary>
+    internal static readonly TimeSpan HangsAfter = TimeSpan.FromSeconds(3);
+
+    private readonly Lock _trying = new();
+    private Task<string?>? _try;
+    private long _triedAt;
+    private string? _notWritable;
+
+    /// <summary>How long whoever has the disk tried waits for the answer.</summary>
+    internal TimeSpan TimeLimit { get; init; } = TimeSpan.FromSeconds(1);
+
+    /// <summary>Set when the node stops: it still answers, but nobody new should come.</summary>
+    public bool IsStopping { get; set; }
+
+    /// <summary>Cancelled when the node is about to end: what still waits by then is answered as if its time were over.</summary>
+    public CancellationToken Ending { get; init; }
+
+    /// <summary>What must be so for this node to serve.</summary>
+    public Check[] Checks()
+    {
+        var status = consensus.Status;
+        var behind = status.CommitIndex - Math.Max(status.AppliedIndex, store.Applied.Index);
+        return
+        [
+            new("running", IsStopping ? "the node stops" : null),
+            new("leader", status.Leader is null ? "no leader is known" : null),
+            new("rebuilt", status.RebuildReason is { } lost ? $"this node is being rebuilt from the others: {lost}"
+                : status.IsNew ? "this node is new, and has yet to catch up with the others"
+                : null),
+            new("drained", status.IsDrained ? "this node is drained for maintenance" : null),
+            new("applied", behind > Reach ? $"{behind} committed entries are not applied yet" : null),
+            new("store", Writable()),
+        ];
+    }
+
+    /// <summary>
+    /// Whether the disk takes writes, as it was within <see cref="_writableFor"/>. One thread tries, whoever asks meanwhile: a disk that
+    /// hangs holds up nothing but that, and is told.
+    /// </summary>
+    private string? Writable()
+    {
+        Task<string?>? begun = null;
+        lock (_trying)
+        {
+            if (_try is null || (_try.IsCompleted && time.GetElapsedTime(_triedAt) >= _writableFor))
+            {
+                _triedAt = time.GetTimestamp();
+                _try = begun = Task.Run(checkWritable);
+            }
+        }
+
+        // A disk answers at once. While it does not, everybody is told what was so before.
+        begun?.Wait(TimeLimit);
+        lock (_trying)
+        {
+            if (_try.IsCompleted)
+            {
+                _notWritable = _try.GetAwaiter().GetResult() is { } wrong ? $"not writable: {wrong}" : null;
+            }
+            else if (time.GetElapsedTime(_triedAt) is var since && since >= HangsAfter)
+            {
+                _notWritable = string.Create(CultureInfo.InvariantCulture, $"the disk has not answered for {since.TotalSeconds:0} s");
+            }
+
+            return _notWritable;
+        }
+    }
+}

@@ -1,0 +1,49 @@
+using System.Text;
+using RaftCluster.StateMachine.Sites;
+
+namespace RaftCluster.StateMachine;
+
+/// <content>Why nothing may come of what a transaction did, once all of it is known.</content>
+internal sealed partial class EntryApplication
+{
+    private Outcome.Failed? Refuse(in AppliedPosition position, Overlay overlay) =>
+        _shared.Any && SharedRows.Refuse(overlay, _shared) is var (kind, why)
+            ? new Outcome.Failed(position.Revision, kind, -1, why)
+            : OverQuota(position, overlay);
+
+    /// <summary>Why what a transaction did would make a table larger than it may be; null when it would not.</summary>
+    private Outcome.Failed? OverQuota(in AppliedPosition position, Overlay overlay)
+    {
+        if (!_quotas.Any)
+        {
+            return null;
+        }
+
+        var changes = new SortedDictionary<string, TableSize>(StringComparer.Ordinal);
+        foreach (var row in overlay.Changes)
+        {
+            var table = Encoding.UTF8.GetString(row.Id.Table);
+            if (_quotas.Find(table) is null)
+            {
+                continue;
+            }
+
+            var before = _rows.Find(row.Id.Table, row.Id.Key).Exists
+                ? new TableSize(-1, -row.Id.Key.Length - _rows.FoundValue.Length)
+                : default;
+            var after = row.Held.Exists ? new TableSize(1, row.Id.Key.Length + row.Value.Length) : default;
+            changes[table] = changes.GetValueOrDefault(table) + before + after;
+        }
+
+        foreach (var (table, change) in changes)
+        {
+            var quota = _quotas.Find(table)!.Value;
+            if (quota.Refuse(table, _rows.SizeOf(Encoding.UTF8.GetBytes(table)), change) is { } why)
+            {
+                return new Outcome.Failed(position.Revision, quota.Failure, -1, why);
+            }
+        }
+
+        return null;
+    }
+}

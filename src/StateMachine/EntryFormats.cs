@@ -1,0 +1,23 @@
+namespace RaftCluster.StateMachine;
+
+/// <summary>The entry format in which each feature first appears.</summary>
+public static class EntryFormats
+{
+    /// <summary>The oldest format that has transactions of several operations. Every release reads it.</summary>
+    public const byte OfTransactions = 2;
+
+    /// <summary>The oldest format that has <see cref="ConditionSubject.Amount"/>.</summary>
+    public const byte OfAmounts = 3;
+
+    /// <summary>The oldest format that has <see cref="Operation.Choose"/>, <see cref="Operation.Rewrite"/> and conditions on ranges.</summary>
+    public const byte OfChoices = 4;
+
+    /// <summary>The oldest format that has <see cref="Clearing"/>.</summary>
+    public const byte OfClearings = 4;
+
+    /// <summary>The oldest format whose readers know that a table may have no leader.</summary>
+    public const byte OfLeaderless = 4;
+
+    /// <summary>The oldest format that has keys longer than <see cref="FieldLimits.MaximumKeyLength"/>.</summary>
+    public const byte OfLongKeys = 4;
+}

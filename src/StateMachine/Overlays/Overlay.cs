@@ -1,0 +1,208 @@
+using System.Text;
+
+namespace RaftCluster.StateMachine;
+
+/// <summary>
+/// What a transaction changed so far, over the rows as the entry's earlier transactions left them. Nothing is written
+/// before all of it has succeeded.
+/// </summary>
+internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITransactionRows, IRowLookup
+{
+    private readonly Dictionary<string, OverlayTable> _tables = new(StringComparer.Ordinal);
+    private readonly List<OverlayRow> _touched = [];
+
+    public long Revision => position.Revision + 1;
+
+    public long Index => position.Index;
+
+    public long Term => position.Term;
+
+    public long Time => position.Time;
+
+    /// <summary>The changed rows, in the order in which they were first touched.</summary>
+    public IEnumerable<OverlayRow> Changes => _touched.Where(row => row.IsChanged);
+
+    /// <summary>What was listed with leases, and what no longer.</summary>
+    public LeaseLists Lists { get; } = new(rows);
+
+    /// <summary>The oldest revision that can be read afterwards.</summary>
+    public long Floor { get; private set; } = rows.Floor;
+
+    /// <summary>The lease that puts of this transaction share which ask for a new one; 0 when there is none yet.</summary>
+    public long ImplicitLease { get; set; }
+
+    /// <summary>Whether <see cref="Revision"/> happens even when nothing is changed.</summary>
+    public bool Raises { get; private set; }
+
+    /// <summary>Why the transaction can't be done; null as long as it can.</summary>
+    public OperationFailure? Failure { get; private set; }
+
+    /// <summary>Where a row stands.</summary>
+    public RowMetadata Look(string table, ReadOnlySpan<byte> key) =>
+        Own(table, key) is { } own ? own.Held : rows.Find(Utf8(table), key);
+
+    public Row? Find(string table, ReadOnlySpan<byte> key)
+    {
+        if (Own(table, key) is { } own)
+        {
+            return own.ToRow();
+        }
+
+        var held = rows.Find(Utf8(table), key);
+        return !held.Exists ? null : new Row(
+            key.ToArray(),
+            rows.FoundValue.ToArray(),
+            rows.FoundContentType,
+            held.Revision,
+            held.Created,
+            held.Version,
+            held.Lease);
+    }
+
+    public IReadOnlyList<Row> Range(string table, KeyRange range) => [.. Walk(table, range)];
+
+    /// <summary>Goes through the rows of a range; nothing may be changed meanwhile.</summary>
+    public IEnumerable<Row> Walk(string table, KeyRange range, bool descending = false, bool withValues = true)
+    {
+        if (!range.End.IsEmpty && range.Start.Span.SequenceCompareTo(range.End.Span) >= 0)
+        {
+            yield break;
+        }
+
+        using var stored = rows.Walk(Utf8(table), range.Start.Span, range.End.Span, descending);
+        using var own = TableOf(table).Between(range.Start.Span, range.End.Span, descending).GetEnumerator();
+        var (hasStored, hasOwn) = (stored.Next(), own.MoveNext());
+        while (hasStored || hasOwn)
+        {
+            var order = !hasOwn ? -1 : !hasStored ? 1 : stored.Key.SequenceCompareTo(own.Current.Id.Key) * (descending ? -1 : 1);
+            if (order < 0)
+            {
+                yield return ToRow(stored, withValues);
+            }
+            else if (own.Current.ToRow(withValues) is { } row)
+            {
+                yield return row;
+            }
+
+            // A stored row that was changed shows as it is now.
+            hasStored = order > 0 ? hasStored : stored.Next();
+            hasOwn = order < 0 ? hasOwn : own.MoveNext();
+        }
+    }
+
+    public long Put(string table, ReadOnlySpan<byte> key, string? contentType, ReadOnlyMemory<byte> value, long lease = 0)
+    {
+        var row = Touch(table, key);
+        var held = row.Held;
+        // However often it is written here, it gets one new version.
+        var after = held.Revision == Revision ? held : held.Written(Revision);
+        Change(row, after with { Lease = lease });
+        (row.ContentType, row.Value) = (contentType, value);
+        return after.Version;
+    }
+
+    public bool Delete(string table, ReadOnlySpan<byte> key)
+    {
+        // Looked up once: the end of a lease removes many. Rows that are gone are not touched, because the order of the others is in the state hash.
+        var own = TableOf(table);
+        var row = own.Find(key);
+        if (row is null && rows.Find(own.Name, key) is { Exists: true } held)
+        {
+            row = new OverlayRow(new RowId(own.Name, key.ToArray()), held);
+            own.Add(row);
+            _touched.Add(row);
+        }
+
+        if (row is not { Held.Exists: true })
+        {
+            return false;
+        }
+
+        Change(row, RowMetadata.None);
+        row.Value = default;
+        return true;
+    }
+
+    public void Attach(long lease, string table, ReadOnlySpan<byte> key) =>
+        Lists.Set(lease, new RowId(Utf8(table), key.ToArray()), listed: true);
+
+    public void Detach(long lease, string table, ReadOnlySpan<byte> key) =>
+        Lists.Set(lease, new RowId(Utf8(table), key.ToArray()), listed: false);
+
+    public IReadOnlyList<RowName> RowsOfLease(long lease) =>
+        [.. Lists.RowsOf(lease).Select(row => new RowName(Encoding.UTF8.GetString(row.Table), row.Key))];
+
+    /// <summary>Raises the floor, at most to the revision before this transaction.</summary>
+    /// <returns>The floor then.</returns>
+    public long Compact(long revision)
+    {
+        Floor = Math.Max(Floor, Math.Min(revision, position.Revision));
+        return Floor;
+    }
+
+    /// <summary>Has a revision happen, and raises the floor to it. What happened already, or before the floor, stays as it is.</summary>
+    /// <returns>The floor then.</returns>
+    public long Raise(long revision)
+    {
+        if (revision <= position.Revision)
+        {
+            return Compact(revision);
+        }
+
+        Invariant.Holds(_touched.Count == 0, "who raises the revision does nothing else");
+        position = position with { Revision = revision - 1 };
+        (Floor, Raises) = (revision, true);
+        return Floor;
+    }
+
+    public void Fail(FailureKind kind, string detail) => Fail(new OperationFailure.Impossible(kind, detail));
+
+    public void Fail(OperationFailure failure) => Failure ??= failure;
+
+    private static Row ToRow(IRowWalk stored, bool withValue) => new(
+        stored.Key.ToArray(),
+        withValue ? stored.Value.ToArray() : default,
+        stored.ContentType,
+        stored.Held.Revision,
+        stored.Held.Created,
+        stored.Held.Version,
+        stored.Held.Lease);
+
+    private void Change(OverlayRow row, in RowMetadata after)
+    {
+        var lease = row.Held.Lease;
+        row.Held = after;
+        if (lease != after.Lease)
+        {
+            Lists.Move(row.Id, lease, after.Lease);
+        }
+    }
+
+    private OverlayRow Touch(string table, ReadOnlySpan<byte> key)
+    {
+        var own = TableOf(table);
+        if (own.Find(key) is { } known)
+        {
+            return known;
+        }
+
+        var row = new OverlayRow(new RowId(own.Name, key.ToArray()), rows.Find(own.Name, key));
+        own.Add(row);
+        _touched.Add(row);
+        return row;
+    }
+
+    private OverlayRow? Own(string table, ReadOnlySpan<byte> key) => _touched.Count > 0 ? TableOf(table).Find(key) : null;
+
+    private byte[] Utf8(string table) => TableOf(table).Name;
+
+    private OverlayTable TableOf(string table)
+    {
+        if (!_tables.TryGetValue(table, out var known))
+        {
+            _tables.Add(table, known = new OverlayTable(Encoding.UTF8.GetBytes(table)));
+        }
+
+        return known;
+    }
+}

@@ -1,0 +1,51 @@
+namespace RaftCluster.StateMachine;
+
+/// <summary>The rows of one table that a transaction touched: found by their keys, and in order once a range is asked for.</summary>
+/// <param name="name">The table's name in UTF-8.</param>
+internal sealed class OverlayTable(byte[] name)
+{
+    private Dictionary<ReadOnlyMemory<byte>, OverlayRow>? _rows;
+    private SortedSet<OverlayRow>? _inOrder;
+
+    public byte[] Name => name;
+
+    /// <summary>A row; null when it was not touched.</summary>
+    public OverlayRow? Find(ReadOnlySpan<byte> key) =>
+        _rows is not null && _rows.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(key, out var row) ? row : null;
+
+    /// <summary>Adds a row that is not there yet.</summary>
+    public void Add(OverlayRow row)
+    {
+        _rows ??= new Dictionary<ReadOnlyMemory<byte>, OverlayRow>(KeysByBytes.Instance);
+        _rows.Add(row.Id.Key, row);
+        _inOrder?.Add(row);
+    }
+
+    /// <summary>The rows from a key on and before another, in the order of their keys or the other way round.</summary>
+    /// <param name="start">The first key that may be there.</param>
+    /// <param name="end">The first that may not; empty for no bound.</param>
+    /// <param name="descending">Whether the last comes first.</param>
+    public IEnumerable<OverlayRow> Between(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool descending)
+    {
+        if (_rows is null)
+        {
+            return [];
+        }
+
+        // Put in order when the first range asks, and kept so for the others.
+        _inOrder ??= new SortedSet<OverlayRow>(_rows.Values, OverlayRow.Order);
+        var first = Probe(start.ToArray());
+        if (end.IsEmpty)
+        {
+            return OverlayRow.Order.Compare(_inOrder.Max, first) < 0 ? [] : Turned(_inOrder.GetViewBetween(first, _inOrder.Max!), descending);
+        }
+
+        var last = Probe(end.ToArray());
+        // The view holds its upper bound, the range does not.
+        return Turned(_inOrder.GetViewBetween(first, last), descending).Where(row => OverlayRow.Order.Compare(row, last) != 0);
+    }
+
+    private static IEnumerable<OverlayRow> Turned(SortedSet<OverlayRow> rows, bool descending) => descending ? rows.Reverse() : rows;
+
+    private OverlayRow Probe(byte[] key) => new(new RowId(name, key), default);
+}
