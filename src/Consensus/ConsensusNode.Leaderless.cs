@@ -19,7 +19,10 @@ public sealed partial class ConsensusNode : ICopyHolders
             if (kept is null || !ReferenceEquals(kept.Of, committed))
             {
                 string[] nodes = [.. committed.Configuration.Members.Where(member => member.IsVoter).Select(member => member.Member.Id)];
-                kept = new KnownHolders(committed, new CopyHolders(committed.Index, [.. nodes], Array.IndexOf(nodes, _options.Self.Id)));
+                kept = new KnownHolders(committed, new CopyHolders(committed.Index, [.. nodes], Array.IndexOf(nodes, _options.Self.Id))
+                {
+                    Learners = [.. committed.Configuration.Members.Where(member => !member.IsVoter).Select(member => member.Member.Id)],
+                });
                 _holders = kept;
             }
 
@@ -30,7 +33,7 @@ public sealed partial class ConsensusNode : ICopyHolders
     /// <inheritdoc/>
     ICopyDuties? ICopyHolders.CopyDuties
     {
-        set => Volatile.Write(ref _copyDuties, value);
+        set => Volatile.Write(ref _copyDuties, _membership.Copies = value);
     }
 
     /// <inheritdoc/>

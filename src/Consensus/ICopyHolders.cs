@@ -30,6 +30,12 @@ internal sealed record CopyHolders(long Configuration, ImmutableArray<string> No
 {
     /// <summary>How many are more than half of them.</summary>
     public int Majority => (Nodes.Length / 2) + 1;
+
+    /// <summary>The voters but this node.</summary>
+    public IEnumerable<string> Others => Nodes.Where((_, at) => at != Own);
+
+    /// <summary>The members without a vote.</summary>
+    public ImmutableArray<string> Learners { get; init; } = [];
 }
 
 /// <summary>The way to another copy.</summary>
@@ -55,4 +61,11 @@ internal interface ICopyDuties
     /// <param name="token">Ends the wait.</param>
     /// <returns>The whole frame of the answer.</returns>
     ValueTask<byte[]> AnswerAsync(PeerChannel channel, ReadOnlyMemory<byte> body, CancellationToken token);
+
+    /// <summary>Has the copies get ready for a member to gain or lose its vote, and waits a moment for that.</summary>
+    /// <param name="node">The member.</param>
+    /// <param name="isAlive">Whether the leader hears of it: a dead one delivers nothing.</param>
+    /// <param name="cancellation">Ends the wait.</param>
+    /// <returns>Why the change must wait; null when it may be made.</returns>
+    ValueTask<string?> PrepareVoteChangeAsync(string node, bool isAlive, CancellationToken cancellation);
 }

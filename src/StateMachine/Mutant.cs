@@ -61,12 +61,21 @@ public static class Mutant
     /// <summary>A copy of a table without a leader that did not answer counts as a disk that has the write.</summary>
     public const string HintsCountAsDisks = "hints-count-as-disks";
 
+    /// <summary>A copy that lost its disk goes on stamping with the id of that disk.</summary>
+    public const string OriginOutlivesStore = "origin-outlives-store";
+
+    /// <summary>A copy takes a record that was read before tombstones were forgotten.</summary>
+    public const string AcceptFrameFromThePast = "accept-frame-from-the-past";
+
+    /// <summary>Tombstones are forgotten although a member does not answer.</summary>
+    public const string ForgetWhileAway = "forget-deletes-while-away";
+
     /// <summary>All of them.</summary>
     public static readonly IReadOnlyList<string> All =
     [
         AcknowledgeBeforeFlush, ReadWithoutBarrier, IgnoreFence, ForgetKeys, CountSnapshot, StaleContext, SkipChange, ShareRequestId,
         ForgetVote, TruncateOnRepeat, ServeAfterDiskError, ApplyWithLocalClock, StampWithoutAsking, ReadWithoutWriteBack, IncompleteCopyAnswers,
-        HintsCountAsDisks,
+        HintsCountAsDisks, OriginOutlivesStore, AcceptFrameFromThePast, ForgetWhileAway,
     ];
 
     private static string? _active;

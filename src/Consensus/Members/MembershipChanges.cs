@@ -39,6 +39,9 @@ internal sealed partial class MembershipChanges(
     private int _underWay;
     private long _ledSince;
 
+    /// <summary>The copies of tables without a leader, which the voters hold; null while this node serves none.</summary>
+    public ICopyDuties? Copies { get; set; }
+
     /// <summary>What this node, as the leader, knows of the members now.</summary>
     public MembershipView View
     {
@@ -89,7 +92,8 @@ internal sealed partial class MembershipChanges(
                         ? new MembershipAnswer.Refused(MembershipRefusal.NobodyToLead, $"{change.Id} leads, and can't hand over: {stays.Why}")
                         : new MembershipAnswer.NotLeader();
                 case MembershipDecision.Propose propose:
-                    return await ProposeAsync(term, propose.Next, cancellation).ConfigureAwait(false);
+                    return await AwaitCopiesAsync(term, change, propose.Next, cancellation).ConfigureAwait(false)
+                        ?? await ProposeAsync(term, propose.Next, cancellation).ConfigureAwait(false);
                 case var other:
                     throw new StateMachine.InvariantException($"no way to carry out {other}");
             }
@@ -144,6 +148,14 @@ internal sealed partial class MembershipChanges(
             peers.Moved -= OnMoved;
         }
     }
+
+    /// <summary>Holds a change of the voters back until the copies are ready for it; null when they are.</summary>
+    private async ValueTask<MembershipAnswer?> AwaitCopiesAsync(long term, MemberChange change, ClusterConfiguration next, CancellationToken cancellation) =>
+        Copies is not { } copies || next.Members.Count(member => member.IsVoter) == View.Current.Members.Count(member => member.IsVoter) ? null
+        : await copies.PrepareVoteChangeAsync(change.Id, rules.IsAlive(View, change.Id), cancellation).ConfigureAwait(false) is { } why
+            ? new MembershipAnswer.Refused(MembershipRefusal.ChangeInProgress, why)
+        : raft.LeadsWithCommit && raft.Term == term ? null
+        : new MembershipAnswer.NotLeader();
 
     private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
 

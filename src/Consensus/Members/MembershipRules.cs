@@ -90,6 +90,9 @@ internal sealed class MembershipRules(TimeSpan silence, long reach)
     public bool IsWell(MembershipView view, string id) =>
         id == view.Leader || (view.HealthOf(id) is { LastContact: { } contact } health && contact <= silence && health.Match > 0 && health.Lag <= reach);
 
+    /// <summary>Whether a member was heard of a moment ago.</summary>
+    public bool IsAlive(MembershipView view, string id) => id == view.Leader || view.HealthOf(id).LastContact <= silence;
+
     private static MembershipDecision.Refuse Refuse(MembershipRefusal reason, string detail) => new(reason, detail);
 
     private static MembershipDecision DecideNew(MembershipView view, ConfiguredMember member) =>

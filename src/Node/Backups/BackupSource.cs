@@ -21,7 +21,7 @@ public sealed class BackupSource(
     internal BackupReport? Report { get; set; }
 
     /// <summary>Gathers the rows of tables without a leader; null where there can be none.</summary>
-    internal Func<CancellationToken, Task<CopiesFile?>>? GatherCopies { get; set; }
+    internal Func<bool, CancellationToken, Task<CopiesFile?>>? GatherCopies { get; set; }
 
     /// <summary>Whose backups are made here.</summary>
     internal BackupOwner Owner => new(
@@ -41,13 +41,13 @@ public sealed class BackupSource(
 
     /// <summary>Takes what a full backup is made of.</summary>
     /// <exception cref="StorageException">It can't be had.</exception>
-    internal async Task<PreparedBackup> PrepareFullAsync(CancellationToken token)
+    internal async Task<PreparedBackup> PrepareFullAsync(CancellationToken token, bool isLocal = false)
     {
         var copy = await copies.TakeCopyAsync(token).ConfigureAwait(false);
         CopiesFile? beside = null;
         try
         {
-            beside = await CopiesAsync(token).ConfigureAwait(false);
+            beside = await CopiesAsync(token, isLocal).ConfigureAwait(false);
             var header = Header(BackupHeader.Full).At(copy.Position, RowStore.OldestRevisionOf(copy.Folder)) with
             {
                 Files = [.. copy.Files.Select(file => new BackupFile(file.Name, file.Length)), .. beside is null ? [] : new[] { beside.File }],
@@ -89,7 +89,8 @@ public sealed class BackupSource(
 
     /// <summary>Gathers the rows of tables without a leader: all of them for an increment too, since they have no common history.</summary>
     /// <returns>Null when there are no such tables.</returns>
-    internal Task<CopiesFile?> CopiesAsync(CancellationToken token) => GatherCopies?.Invoke(token) ?? Task.FromResult<CopiesFile?>(null);
+    internal Task<CopiesFile?> CopiesAsync(CancellationToken token, bool isLocal = false) =>
+        GatherCopies?.Invoke(isLocal, token) ?? Task.FromResult<CopiesFile?>(null);
 
     private sealed class Held(IDisposable rows, CopiesFile? beside) : IDisposable
     {

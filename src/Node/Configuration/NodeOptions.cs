@@ -120,6 +120,12 @@ public sealed record NodeOptions
     /// <summary>The most versions and changes that are removed from history in a second.</summary>
     public int SweepRate { get; init; } = 20_000;
 
+    /// <summary>How often the copies of tables without a leader are compared, and their tombstones swept.</summary>
+    public TimeSpan CompareEvery { get; init; } = TimeSpan.FromHours(1);
+
+    /// <summary>How many bytes a second such a comparison goes through.</summary>
+    public long CompareRate { get; init; } = 16 << 20;
+
     /// <summary>How long the outcome of a write with an idempotency key is kept, by the log's time.</summary>
     public TimeSpan IdempotencyKeep { get; init; } = TimeSpan.FromHours(24);
 

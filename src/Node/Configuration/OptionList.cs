@@ -59,6 +59,8 @@ internal static class OptionList
         new("keep-history", "TIME", "how long a revision stays readable after the next one, or 'forever' (default 24h)"),
         new("keep-revisions", "NUMBER", "how many revisions stay readable behind the newest, or 'all' (default all)"),
         new("sweep-rate", "NUMBER", "the most versions of rows removed from history in a second (default 20000)"),
+        new("compare-every", "TIME", "how often copies of tables without a leader are compared, and deleted rows forgotten (default 1h)"),
+        new("compare-rate", "SIZE", "how much such a comparison goes through in a second (default 16MiB)"),
         new("max-connections", "NUMBER", "how many connections clients may have at a time; idle ones are closed for new ones (default half of the files it may open, at most 32768)"),
         new("http-hosts", "NAMES", "names besides its own, as a proxy's, under which browsers may reach a node that asks for no token: a list with commas, or * for all"),
         new("feed-readers", "NUMBER", "how many readers of the change feed there may be at a time (default 10000)"),

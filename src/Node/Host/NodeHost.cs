@@ -132,7 +132,7 @@ internal sealed partial class NodeHost(
             store.LeaseListener = leases;
             var connections = new NodeConnections(ConnectionLimits.OfProcess(options.MaxConnections), logging, time);
             await using var leaderless = new LeaderlessNode(
-                folder.Path, consensus, store, consensus.Clock, logging.CreateLogger("RaftCluster.Node.Leaderless"));
+                LeaderlessOptions.Of(options, folder.Path, space), consensus, store, consensus.Clock, logging.CreateLogger("RaftCluster.Node.Leaderless"));
             await using var peers = await PeerListener.StartAsync(
                 options.PeerEndPoint, consensus.ServePeerAsync, logging, time, connections.Peers, options.Security.Certificates?.ForPeers);
             var history = new History(options.ClusterId, folder.Identity.Epoch);

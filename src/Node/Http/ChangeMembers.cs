@@ -58,18 +58,6 @@ internal static class ChangeMembers
         call,
         async (call, cancellation) =>
         {
-            if (change is MemberChange.Remove or MemberChange.Alter { Role: MemberRole.Learner }
-                && call.Api.Consensus.Leadership.Role == Role.Leader
-                && call.Api.Leaderless is { } node && !await node.MayLeaveAsync(change.Id))
-            {
-                await call.RefuseAsync(new Problem(
-                    ProblemCode.ChangeInProgress,
-                    "the copies of tables without a leader are still being compared after the last change of the members, so that nothing leaves "
-                    + "with this one; 'raftctl table copies TABLE' shows them; nothing was done")
-                { Retryable = true });
-                return true;
-            }
-
             var answer = change is null ? null : await call.Api.Consensus.ChangeMembersAsync(change, cancellation);
             if (answer is MembershipAnswer.NotLeader)
             {

@@ -48,7 +48,7 @@ internal sealed class ReadRange(RangeQuery asked) : RowsRead
         {
             // It was made while this request came here.
             view.Dispose();
-            return call.RefuseAsync(Leaderless.CopyRefusals.OfTransaction(made.Name, "table") with { Retryable = true });
+            return Leaderless.CopiedRows.ListAsync(call, made, _query, terms: default);
         }
 
         if ((CheckHistory(view) ?? Bind(call, view)) is { } refused)

@@ -75,6 +75,9 @@ internal sealed class RequestTerms
         : IfNoneMatch is { } none ? none.IfNoneMatch()
         : Precondition.None;
 
+    /// <summary>Whether the request itself states its consistency or its durability, which otherwise a table may decide.</summary>
+    public bool States(RequestTerm term) => (_stated & (1u << (int)term)) != 0;
+
     /// <summary>Asks for the newest rows, whatever was stated.</summary>
     public void ReadNewest() => Consistency = ReadConsistency.Linearizable;
 
@@ -157,6 +160,7 @@ internal sealed class RequestTerms
         switch (term)
         {
             case RequestTerm.Consistency:
+                _stated |= 1u << (int)term;
                 return SetConsistency(name, value);
             case RequestTerm.Session:
                 return SetSession(name, value);
@@ -171,6 +175,7 @@ internal sealed class RequestTerms
             case RequestTerm.Fallback:
                 return NoneOf(name, value, "leader, fail");
             case RequestTerm.Durability:
+                _stated |= 1u << (int)term;
                 return SetDurability(name, value);
             case RequestTerm.Forward when value == "never":
                 NeverForward = true;

@@ -52,13 +52,14 @@ internal static class Snapshot
         PreparedBackup? backup;
         try
         {
+            var isLocal = call.Terms.Consistency == ReadConsistency.Local;
             (problem, backup) = since is { } revision
-                ? Increment(call, revision, await call.Api.Backups.CopiesAsync(call.Aborted))
-                : (null, await call.Api.Backups.PrepareFullAsync(call.Aborted));
+                ? Increment(call, revision, await call.Api.Backups.CopiesAsync(call.Aborted, isLocal))
+                : (null, await call.Api.Backups.PrepareFullAsync(call.Aborted, isLocal));
         }
-        catch (StorageException full) when (full.Fault == StorageFault.DiskFull)
+        catch (Exception unable) when (unable is IOException or StorageException { Fault: StorageFault.DiskFull })
         {
-            await call.RefuseAsync(new Problem(ProblemCode.BackupFailed, full.Message) { Retryable = true });
+            await call.RefuseAsync(new Problem(ProblemCode.BackupFailed, unable.Message) { Retryable = true });
             return;
         }
 

@@ -25,6 +25,11 @@ internal sealed class TablePut(string table, TableDefinition wanted, bool isForc
             return Plan.Refuse(new Problem(ProblemCode.TableConflict, $"{fault.Place} {fault.Detail}", fault.Place));
         }
 
+        if (call.Api.Leaderless is { } node && LeaderlessDefinition.CheckCopies(found?.Definition.Leaderless, wanted.Leaderless, node.Copies) is { } beyond)
+        {
+            return Plan.Refuse(Problem.Malformed(beyond.Place, $"{beyond.Place} {beyond.Detail}"));
+        }
+
         var own = SiteRow.ReadAll(rows).Own?.Name;
         if (HomeDefinition.Decide(found?.Definition, after, own, isForced, out var homes) is { } elsewhere)
         {

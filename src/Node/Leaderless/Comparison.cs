@@ -1,137 +1,92 @@
-using System.IO.Hashing;
-using RaftCluster.Node.Consensus.Transport;
-using RaftCluster.StateMachine.Copies;
 using RaftCluster.StateMachine.Storage.Copies;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>What came of comparing a table's copies.</summary>
-/// <param name="Rows">How many rows were compared, deletes among them.</param>
+/// <summary>The result of comparing a table's copies.</summary>
+/// <param name="Rows">How many rows were compared, tombstones among them.</param>
 /// <param name="Fetched">How many this node lacked, or had older.</param>
 /// <param name="Sent">How many the other lacked, or had older.</param>
 /// <param name="IsWhole">Whether it came to the end: the other may have stopped to answer.</param>
-internal readonly record struct Compared(long Rows, long Fetched, long Sent, bool IsWhole)
+/// <param name="Standing">The least standing of the other copy meanwhile.</param>
+internal readonly record struct Compared(long Rows, long Fetched, long Sent, bool IsWhole, Standing Standing)
 {
-    /// <summary>Adds what came of another part.</summary>
-    public static Compared operator +(Compared one, Compared other) =>
-        new(one.Rows + other.Rows, one.Fetched + other.Fetched, one.Sent + other.Sent, one.IsWhole && other.IsWhole);
+    /// <summary>Whether the other copy refused rows, as one does whose disk is low. This node still has all of the other's.</summary>
+    public bool IsOneWay { get; init; }
 }
 
 /// <summary>
-/// Compares this node's copy of a table with another: keys in order, a thousand rows a request, one hash over all of them. Where it
-/// differs, the other tells the hash of each row, and the rows that differ are exchanged. Nothing is stored for this.
+/// Anti-entropy: compares this node's copy of a table with another, a page a request, by one hash. Where that differs, the other tells the
+/// hash of each row, and the rows that differ are exchanged. Nothing is stored for this, so a write pays nothing.
 /// </summary>
-internal sealed class Comparison(Quorums quorums, LocalCopy copy)
+/// <param name="parts">This node's copy, and the way to the other.</param>
+/// <param name="node">The other node.</param>
+/// <param name="isPaced">Whether it keeps to the rate of work in the background.</param>
+internal sealed class Comparison(CopyParts parts, string node, bool isPaced)
 {
-    private const int RowsAtOnce = 1000;
-    private const long BytesAtOnce = 8 << 20;
+    private Compared _sum = new(0, 0, 0, IsWhole: false, Standing.Complete);
 
-    /// <summary>Compares a table, and has both copies get what they lack.</summary>
-    /// <param name="node">The other node.</param>
-    /// <param name="table">The revision that made the table.</param>
-    /// <param name="stop">Ends it between two requests.</param>
-    public async Task<Compared> RunAsync(string node, long table, CancellationToken stop)
+    /// <summary>Compares the table that a revision made, and has both copies get what they lack.</summary>
+    public async Task<Compared> RunAsync(long table, CancellationToken stop)
     {
-        var (from, end) = (CopyKey.Of(table, []), CopyKey.Of(table + 1, []));
-        var sum = new Compared(0, 0, 0, IsWhole: true);
-        while (from.AsSpan().SequenceCompareTo(end) < 0)
+        var copy = await parts.Own.OpenAsync(table).ConfigureAwait(false);
+        await parts.Gossip.KeepAsync().ConfigureAwait(false);
+        // The other finishes its waiting writes first: a disk that this node has lost may have acknowledged one of them.
+        if (await parts.Peers.AskAllAsync(node, [CopyRequest.About(CopyQuestion.Ping, table)], stop).ConfigureAwait(false) is null)
         {
-            stop.ThrowIfCancellationRequested();
-            var own = copy.Read(from, end, RowsAtOnce, BytesAtOnce);
-            var to = own.Count == 0 ? end : own.Count < RowsAtOnce && copy.Read(After(own[^1].Place), end, 1, 1).Count == 0 ? end : After(own[^1].Place);
-            var answer = await quorums.AskAsync(
-                node, PeerChannel.CopyComparisons, new CopyRequest(CopyQuestion.Compare, from, HashOf(own), to)).ConfigureAwait(false);
-            if (answer is not { IsDone: true } told)
-            {
-                return sum with { IsWhole = false };
-            }
-
-            if (told.Reply != CopyReply.Same)
-            {
-                var theirs = CopySums.Read(told.Record, out var isWhole);
-                to = isWhole ? to : After(theirs[^1].Place);
-                sum += await ExchangeAsync(node, [.. own.Where(row => row.Place.AsSpan().SequenceCompareTo(to) < 0)], theirs).ConfigureAwait(false);
-            }
-            else
-            {
-                sum += new Compared(own.Count, 0, 0, IsWhole: true);
-            }
-
-            from = to;
+            return _sum;
         }
 
-        return sum;
-    }
-
-    /// <summary>Answers another node that compares.</summary>
-    public static CopyAnswer Answer(LocalCopy copy, in CopyRequest request)
-    {
-        var own = copy.Read(request.Place, request.Record.Span, 2 * RowsAtOnce, 2 * BytesAtOnce);
-        return HashOf(own) == request.Known
-            ? new CopyAnswer(CopyReply.Same, default)
-            : CopyAnswer.Tell(CopySums.Write(own, own.Count == 0 || copy.Read(After(own[^1].Place), request.Record.Span, 1, 1).Count == 0));
-    }
-
-    private async Task<Compared> ExchangeAsync(string node, IReadOnlyList<KeptRow> own, IReadOnlyList<RowSum> theirs)
-    {
-        var mine = own.ToDictionary(row => row.Place, row => CopyRecord.HashOf(row.Record), PlaceComparer.Instance);
-        var (fetched, sent) = (0L, 0L);
-        var whole = true;
-        foreach (var (place, hash) in theirs)
+        for (var left = PlaceRange.Of(table); !left.IsEmpty;)
         {
-            var known = mine.GetValueOrDefault(place);
-            mine.Remove(place);
-            if (known == hash)
+            var generation = parts.Gossip.Facts.Generation;
+            var page = CopyPage.Read(copy, left);
+            if (await parts.Peers.AskAllAsync(node, [page.Compare()], stop).ConfigureAwait(false) is not [var answer])
             {
-                continue;
+                return _sum;
             }
 
-            if (await AskAsync(node, new CopyRequest(CopyQuestion.Read, place, known, default)).ConfigureAwait(false) is not { } answer)
+            var (covered, differing, lacking) = page.Against(answer);
+            Lower(answer.Standing);
+            if (await ExchangeAsync(copy, differing, lacking, generation, stop).ConfigureAwait(false) is not { } bytes)
             {
-                whole = false;
-                continue;
+                return _sum;
             }
 
-            if (answer.Reply == CopyReply.Same)
-            {
-                continue;
-            }
+            _sum = _sum with { Rows = _sum.Rows + covered.Rows.Select(row => row.Place).Union(differing, PlaceComparer.Instance).Count() };
+            left = left.Behind(covered.Range);
+            await parts.PaceAsync(isPaced && !left.IsEmpty ? page.Bytes + bytes : 0, stop).ConfigureAwait(false);
+        }
 
-            var kept = (await copy.WriteAsync([new CopyWrite(place, record => CopyRecord.Merge(record, answer.Record))]).ConfigureAwait(false))[0];
-            fetched += CopyRecord.HashOf(kept.Span) == known ? 0 : 1;
-            if (!kept.Span.SequenceEqual(answer.Record.Span))
+        return _sum with { IsWhole = true };
+    }
+
+    /// <returns>How many bytes were fetched; null when this copy did not get all.</returns>
+    private async Task<long?> ExchangeAsync(LocalCopy copy, List<byte[]> differing, List<KeptRow> lacking, long generation, CancellationToken stop)
+    {
+        var before = differing.ConvertAll(place => copy.Find(place));
+        if (await parts.Peers.AskAllAsync(node, differing.Select((place, at) => CopyRequest.Read(place, before[at])), stop).ConfigureAwait(false) is not { } theirs)
+        {
+            return null;
+        }
+
+        var intakes = differing.Select((place, at) => parts.Admit(CopyRequest.Write(place, theirs[at].Record, generation))).ToList();
+        var merged = await copy.WriteAsync(intakes.ConvertAll(intake => intake.Write)).ConfigureAwait(false);
+        var (writes, fetched) = (lacking.ConvertAll(row => CopyRequest.Write(row.Place, row.Record, generation)), 0);
+        for (var at = 0; at < merged.Length; at++)
+        {
+            Lower(theirs[at].Standing);
+            fetched += merged[at].Span.SequenceEqual(before[at].Span) ? 0 : 1;
+            if (theirs[at].Reply != CopyReply.Same && !merged[at].Span.SequenceEqual(theirs[at].Record.Span))
             {
-                sent++;
-                whole &= await AskAsync(node, new CopyRequest(CopyQuestion.Write, place, 0, kept)).ConfigureAwait(false) is not null;
+                writes.Add(CopyRequest.Write(differing[at], merged[at], generation));
             }
         }
 
-        // What is left the other has not at all.
-        foreach (var place in mine.Keys)
-        {
-            sent++;
-            whole &= await AskAsync(node, new CopyRequest(CopyQuestion.Write, place, 0, copy.Find(place))).ConfigureAwait(false) is not null;
-        }
-
-        return new Compared(Math.Max(own.Count, theirs.Count), fetched, sent, whole);
+        var sent = (await parts.Peers.AskAllAsync(node, writes, stop).ConfigureAwait(false))?.Length;
+        parts.Measures.ByComparison.Add(fetched + (sent ?? 0));
+        _sum = _sum with { Fetched = _sum.Fetched + fetched, Sent = _sum.Sent + (sent ?? 0), IsOneWay = _sum.IsOneWay || sent is null };
+        return intakes.TrueForAll(intake => intake.Answer.IsDone) ? theirs.Sum(answer => (long)answer.Record.Length) : null;
     }
 
-    private async Task<CopyAnswer?> AskAsync(string node, CopyRequest request) =>
-        await quorums.AskAsync(node, PeerChannel.CopyComparisons, request).ConfigureAwait(false) is { IsDone: true } answer ? answer : null;
-
-    private static byte[] After(byte[] place) => [.. place, 0];
-
-    /// <summary>What tells some rows from others.</summary>
-    public static ulong HashOf(IReadOnlyList<KeptRow> rows)
-    {
-        var hash = new XxHash3();
-        foreach (var (place, record) in rows)
-        {
-            hash.Append(BitConverter.GetBytes(place.Length));
-            hash.Append(place);
-            hash.Append(BitConverter.GetBytes(CopyRecord.HashOf(record)));
-        }
-
-        return hash.GetCurrentHashAsUInt64();
-    }
+    private void Lower(Standing standing) => _sum = standing < _sum.Standing ? _sum with { Standing = standing } : _sum;
 }

@@ -3,38 +3,58 @@ using System.Collections.Immutable;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>
-/// The tables that a copy keeps rows of, each by the revision that made it, and whether the copy has all rows of it that it ever
-/// acknowledged. One that lost its disk has not, and answers no reads of them until the other copies have filled it.
-/// </summary>
-internal sealed record CopiedTables(ImmutableSortedDictionary<long, bool> States)
+/// <summary>How far reads can trust a node's copy of a table.</summary>
+internal enum Standing : byte
+{
+    /// <summary>It may have lost writes that it acknowledged. It takes writes, and no read counts it until the others have filled it.</summary>
+    Incomplete = 0,
+
+    /// <summary>It has lost nothing, but was sent no writes while it had no vote. It counts in majorities, and can't vouch for a lost disk.</summary>
+    Newcomer = 1,
+
+    /// <summary>It has all that it acknowledged.</summary>
+    Complete = 2,
+}
+
+/// <summary>The tables that a copy keeps rows of, each by the revision that made it.</summary>
+internal sealed record CopiedTables(ImmutableSortedDictionary<long, Standing> States)
 {
     private const int Length = 8 + 1;
 
     /// <summary>No tables.</summary>
-    public static CopiedTables None { get; } = new(ImmutableSortedDictionary<long, bool>.Empty);
+    public static CopiedTables None { get; } = new(ImmutableSortedDictionary<long, Standing>.Empty);
 
     /// <summary>Whether the copy keeps a table at all.</summary>
     public bool Has(long table) => States.ContainsKey(table);
 
-    /// <summary>Whether it has all that it acknowledged.</summary>
-    public bool IsComplete(long table) => States.TryGetValue(table, out var isComplete) && isComplete;
+    /// <summary>How far reads can trust it.</summary>
+    public Standing StandingOf(long table)
+    {
+#if CHAOS
+        if (StateMachine.Mutant.Is(StateMachine.Mutant.IncompleteCopyAnswers))
+        {
+            return Standing.Complete;
+        }
+
+#endif
+        return States.GetValueOrDefault(table);
+    }
 
     /// <summary>The same, with another state of a table.</summary>
-    public CopiedTables With(long table, bool isComplete) => new(States.SetItem(table, isComplete));
+    public CopiedTables With(long table, Standing standing) => new(States.SetItem(table, standing));
 
     /// <summary>The same, without a table.</summary>
     public CopiedTables Without(long table) => new(States.Remove(table));
 
-    /// <summary>Writes them: <c>(table:i64, complete:u8) × n</c>.</summary>
+    /// <summary>Writes them: <c>(table:i64, standing:u8) × n</c>.</summary>
     public byte[] Encode()
     {
         var bytes = new byte[Length * States.Count];
         var rest = bytes.AsSpan();
-        foreach (var (table, isComplete) in States)
+        foreach (var (table, standing) in States)
         {
             BinaryPrimitives.WriteInt64LittleEndian(rest, table);
-            rest[8] = isComplete ? (byte)1 : (byte)0;
+            rest[8] = (byte)standing;
             rest = rest[Length..];
         }
 
@@ -47,7 +67,7 @@ internal sealed record CopiedTables(ImmutableSortedDictionary<long, bool> States
         var tables = None;
         for (; bytes.Length >= Length; bytes = bytes[Length..])
         {
-            tables = tables.With(BinaryPrimitives.ReadInt64LittleEndian(bytes), bytes[8] == 1);
+            tables = tables.With(BinaryPrimitives.ReadInt64LittleEndian(bytes), (Standing)bytes[8]);
         }
 
         return tables;

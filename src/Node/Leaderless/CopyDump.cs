@@ -46,9 +46,9 @@ internal static class CopyDump
             source.ReadExactly(head);
             var record = Read(source, BinaryPrimitives.ReadInt32LittleEndian(head));
             var table = CopyKey.TableOf(place);
-            if (!copy.Tables.IsComplete(table))
+            if (!copy.Tables.Has(table))
             {
-                copy.ChangeAsync(tables => tables.With(table, isComplete: true)).GetAwaiter().GetResult();
+                copy.ChangeAsync(tables => tables.With(table, Standing.Complete)).GetAwaiter().GetResult();
             }
 
             batch.Add(new CopyWrite(place, kept => CopyRecord.Merge(kept, record)));

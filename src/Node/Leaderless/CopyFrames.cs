@@ -8,14 +8,14 @@ namespace RaftCluster.Node.Leaderless;
 internal static class CopyFrames
 {
     private const int LeastRequest = 1 + 2 + 8 + 4;
-    private const int LeastAnswer = 1 + 4;
+    private const int LeastAnswer = 1 + 1 + 4;
 
     /// <summary>Writes a frame of requests.</summary>
-    /// <param name="configuration">The index of the configuration by which they were sent.</param>
+    /// <param name="facts">The sender's <see cref="CopyFacts"/>.</param>
     /// <param name="requests">The requests.</param>
-    public static byte[] Ask(long configuration, IReadOnlyList<CopyRequest> requests)
+    public static byte[] Ask(ReadOnlySpan<byte> facts, IReadOnlyList<CopyRequest> requests)
     {
-        var length = Frame.HeadLength + 8 + 8 + 4;
+        var length = Frame.HeadLength + 8 + 4 + facts.Length + 4;
         foreach (var request in requests)
         {
             length += request.Length;
@@ -24,9 +24,7 @@ internal static class CopyFrames
         var frame = new byte[length];
         Frame.WriteHead(frame, FrameKind.Copies, length - Frame.HeadLength);
         var body = frame.AsSpan(Frame.HeadLength);
-        BinaryPrimitives.WriteInt64LittleEndian(body[8..], configuration);
-        BinaryPrimitives.WriteInt32LittleEndian(body[16..], requests.Count);
-        var rest = body[20..];
+        var rest = Begin(body, facts, requests.Count);
         foreach (var request in requests)
         {
             rest[0] = (byte)request.Question;
@@ -45,10 +43,10 @@ internal static class CopyFrames
 
     /// <summary>Reads requests; their records are slices of <paramref name="body"/>, which they keep alive.</summary>
     /// <exception cref="InvalidDataException">They were changed on their way, or are none.</exception>
-    public static (long Configuration, CopyRequest[] Requests) ReadAsk(ReadOnlyMemory<byte> body)
+    public static (ReadOnlyMemory<byte> Facts, CopyRequest[] Requests) ReadAsk(ReadOnlyMemory<byte> body)
     {
         var reader = Open(body.Span);
-        var configuration = reader.Int64();
+        var facts = body.Slice(reader.Position + 4, reader.Bytes(reader.Length()).Length);
         var requests = new CopyRequest[reader.Count(LeastRequest)];
         for (var at = 0; at < requests.Length; at++)
         {
@@ -60,13 +58,13 @@ internal static class CopyFrames
             reader.Skip(length);
         }
 
-        return (configuration, requests);
+        return (facts, requests);
     }
 
     /// <summary>Writes the frame that answers some requests.</summary>
-    public static byte[] Answer(IReadOnlyList<CopyAnswer> answers)
+    public static byte[] Answer(ReadOnlySpan<byte> facts, IReadOnlyList<CopyAnswer> answers)
     {
-        var length = Frame.HeadLength + 8 + 4;
+        var length = Frame.HeadLength + 8 + 4 + facts.Length + 4;
         foreach (var answer in answers)
         {
             length += LeastAnswer + answer.Record.Length;
@@ -75,12 +73,12 @@ internal static class CopyFrames
         var frame = new byte[length];
         Frame.WriteHead(frame, FrameKind.CopiesReply, length - Frame.HeadLength);
         var body = frame.AsSpan(Frame.HeadLength);
-        BinaryPrimitives.WriteInt32LittleEndian(body[8..], answers.Count);
-        var rest = body[12..];
+        var rest = Begin(body, facts, answers.Count);
         foreach (var answer in answers)
         {
             rest[0] = (byte)answer.Reply;
-            BinaryPrimitives.WriteInt32LittleEndian(rest[1..], answer.Record.Length);
+            rest[1] = (byte)answer.Standing;
+            BinaryPrimitives.WriteInt32LittleEndian(rest[2..], answer.Record.Length);
             answer.Record.Span.CopyTo(rest[LeastAnswer..]);
             rest = rest[(LeastAnswer + answer.Record.Length)..];
         }
@@ -91,9 +89,10 @@ internal static class CopyFrames
 
     /// <summary>Reads the answers to some requests; nothing of <paramref name="body"/> is kept.</summary>
     /// <exception cref="InvalidDataException">They were changed on their way, or are none.</exception>
-    public static CopyAnswer[] ReadAnswer(ReadOnlyMemory<byte> body, int count)
+    public static (byte[] Facts, CopyAnswer[] Answers) ReadAnswer(ReadOnlyMemory<byte> body, int count)
     {
         var reader = Open(body.Span);
+        var facts = reader.Bytes(reader.Length()).ToArray();
         var answers = new CopyAnswer[reader.Count(LeastAnswer)];
         if (answers.Length != count)
         {
@@ -102,10 +101,19 @@ internal static class CopyFrames
 
         for (var at = 0; at < answers.Length; at++)
         {
-            answers[at] = new CopyAnswer((CopyReply)reader.Byte(), reader.Bytes(reader.Length()).ToArray());
+            var (reply, standing) = ((CopyReply)reader.Byte(), (Standing)reader.Byte());
+            answers[at] = new CopyAnswer(reply, reader.Bytes(reader.Length()).ToArray()) { Standing = standing };
         }
 
-        return answers;
+        return (facts, answers);
+    }
+
+    private static Span<byte> Begin(Span<byte> body, ReadOnlySpan<byte> facts, int count)
+    {
+        BinaryPrimitives.WriteInt32LittleEndian(body[8..], facts.Length);
+        facts.CopyTo(body[12..]);
+        BinaryPrimitives.WriteInt32LittleEndian(body[(12 + facts.Length)..], count);
+        return body[(16 + facts.Length)..];
     }
 
     private static void Seal(Span<byte> body) => BinaryPrimitives.WriteUInt64LittleEndian(body, XxHash3.HashToUInt64(body[8..]));

@@ -1,27 +1,52 @@
+using RaftCluster.Node.Diagnosis;
+
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>What a node counts of the copies that it brought up to date.</summary>
+/// <summary>A node's counts of requests and repairs.</summary>
 internal sealed class CopyMeasures
 {
-    private long _byReads;
-    private long _byHandOff;
-    private long _byComparison;
-
     /// <summary>Reads that found copies unequal.</summary>
-    public long ByReads => Interlocked.Read(ref _byReads);
+    public Tally ByReads { get; } = new();
 
     /// <summary>Rows that were brought to copies which had not answered.</summary>
-    public long ByHandOff => Interlocked.Read(ref _byHandOff);
+    public Tally ByHandOff { get; } = new();
 
     /// <summary>Rows that a comparison exchanged.</summary>
-    public long ByComparison => Interlocked.Read(ref _byComparison);
+    public Tally ByComparison { get; } = new();
 
-    /// <summary>A read found copies unequal.</summary>
-    public void Read() => Interlocked.Increment(ref _byReads);
+    /// <summary>Tombstones that this copy forgot.</summary>
+    public Tally Forgotten { get; } = new();
 
-    /// <summary>Rows were brought.</summary>
-    public void HandOff(long rows) => Interlocked.Add(ref _byHandOff, rows);
+    /// <summary>Requests that had their quorum.</summary>
+    public Tally Done { get; } = new();
 
-    /// <summary>Rows were exchanged.</summary>
-    public void Compare(long rows) => Interlocked.Add(ref _byComparison, rows);
+    /// <summary>Sloppy writes that went on with fewer disks.</summary>
+    public Tally Sloppy { get; } = new();
+
+    /// <summary>Requests that reached too few copies.</summary>
+    public Tally TooFew { get; } = new();
+
+    /// <summary>Writes whose outcome is unknown.</summary>
+    public Tally Unknown { get; } = new();
+
+    /// <summary>Requests that were refused for another reason.</summary>
+    public Tally Refused { get; } = new();
+
+    /// <summary>Told how long a write took from its first disk to its last.</summary>
+    public Action<TimeSpan>? Spread { get; set; }
+
+    /// <summary>Counts the outcome of a request, and returns it.</summary>
+    public RowOutcome Count(RowOutcome outcome)
+    {
+        var tally = outcome switch
+        {
+            RowOutcome.Written { IsEnough: false } or RowOutcome.Removed { IsEnough: false } => Sloppy,
+            RowOutcome.Written or RowOutcome.Removed or RowOutcome.Found or RowOutcome.Absent => Done,
+            RowOutcome.TooFewCopies => TooFew,
+            RowOutcome.Unconfirmed => Unknown,
+            _ => Refused,
+        };
+        tally.Add();
+        return outcome;
+    }
 }

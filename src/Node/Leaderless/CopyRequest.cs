@@ -1,3 +1,5 @@
+using RaftCluster.StateMachine.Copies;
+
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>What one copy asks of another.</summary>
@@ -12,22 +14,49 @@ internal enum CopyQuestion : byte
     /// <summary>Whether its rows from one place to another have the same records.</summary>
     Compare = 3,
 
-    /// <summary>How much it has of a table.</summary>
+    /// <summary>How much it has of a table, a page from a place on.</summary>
     State = 4,
 
     /// <summary>Whether it has compared its rows since the members changed last.</summary>
     Settled = 5,
+
+    /// <summary>As <see cref="Compare"/>, beginning at the end.</summary>
+    CompareBack = 6,
+
+    /// <summary>To finish the writes that wait, and to tell its time.</summary>
+    Ping = 7,
+
+    /// <summary>To get ready for a change of its vote, and whether it is.</summary>
+    Prepare = 8,
+
+    /// <summary>To forget a row if its record has the hash.</summary>
+    Forget = 9,
+
+    /// <summary>To count as complete from now on.</summary>
+    AcceptLoss = 10,
+
+    /// <summary>The first places from one on whose rows have several versions.</summary>
+    Conflicts = 11,
 }
 
 /// <summary>A request from one copy to another.</summary>
 /// <param name="Question">What it is.</param>
 /// <param name="Place">The row's place.</param>
-/// <param name="Known">The hash of the record that the asking node has.</param>
+/// <param name="Known">The hash of the record that the asking node has; of a write, the generation in which its record was read.</param>
 /// <param name="Record">What is to be merged, or the place up to which rows are compared; empty where neither is.</param>
 internal readonly record struct CopyRequest(CopyQuestion Question, byte[] Place, ulong Known, ReadOnlyMemory<byte> Record)
 {
     /// <summary>About how long it is in a frame.</summary>
     public int Length => 1 + 2 + Place.Length + 8 + 4 + Record.Length;
+
+    /// <summary>Asks for a row's record, unless it is the known one.</summary>
+    public static CopyRequest Read(byte[] place, ReadOnlyMemory<byte> known) => new(CopyQuestion.Read, place, CopyRecord.HashOf(known.Span), default);
+
+    /// <summary>Asks to merge a record, which was read in a generation or made from one that was.</summary>
+    public static CopyRequest Write(byte[] place, ReadOnlyMemory<byte> record, long generation) => new(CopyQuestion.Write, place, (ulong)generation, record);
+
+    /// <summary>Asks about a whole table.</summary>
+    public static CopyRequest About(CopyQuestion question, long table) => new(question, CopyKey.Of(table, []), 0, default);
 }
 
 /// <summary>How a copy answers.</summary>
@@ -49,8 +78,8 @@ internal enum CopyReply : byte
 /// <summary>Why a copy does not answer.</summary>
 internal enum CopyRefusal : byte
 {
-    /// <summary>It lacks rows that it acknowledged, and is being filled by the others.</summary>
-    Incomplete = 1,
+    /// <summary>It has yet to finish comparisons.</summary>
+    NotYet = 1,
 
     /// <summary>The table was dropped.</summary>
     TableGone = 2,
@@ -58,8 +87,8 @@ internal enum CopyRefusal : byte
     /// <summary>Its disk is low.</summary>
     DiskLow = 3,
 
-    /// <summary>It knows a later configuration of the cluster than the asking node.</summary>
-    OldConfiguration = 4,
+    /// <summary>The record may be older than a tombstone that is forgotten.</summary>
+    Past = 4,
 
     /// <summary>Its answer has enough in it already: it is to be asked again.</summary>
     TooMuch = 5,
@@ -73,8 +102,14 @@ internal readonly record struct CopyAnswer(CopyReply Reply, ReadOnlyMemory<byte>
     /// <summary>Whether the copy did what it was asked for.</summary>
     public bool IsDone => Reply != CopyReply.Refused;
 
-    /// <summary>Whether the request had no room in a full answer.</summary>
-    public bool IsToBeAskedAgain => Reply == CopyReply.Refused && Record.Span is [(byte)CopyRefusal.TooMuch];
+    /// <summary>How the copy of the table stood when it was read.</summary>
+    public Standing Standing { get; init; }
+
+    /// <summary>Says that it has what the asking node has.</summary>
+    public static CopyAnswer Same { get; } = new(CopyReply.Same, default);
+
+    /// <summary>Whether it refuses for a reason.</summary>
+    public bool IsRefused(CopyRefusal why) => Reply == CopyReply.Refused && Record.Span is [var told] && told == (byte)why;
 
     /// <summary>Refuses.</summary>
     public static CopyAnswer Refuse(CopyRefusal why) => new(CopyReply.Refused, new[] { (byte)why });

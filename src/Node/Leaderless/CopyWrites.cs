@@ -11,15 +11,8 @@ internal delegate ReadOnlyMemory<byte> RecordChange(ReadOnlyMemory<byte> kept);
 internal readonly record struct CopyWrite(byte[] Place, RecordChange Change);
 
 /// <summary>Changes that somebody waits for together.</summary>
-internal sealed class CopyWrites(IReadOnlyList<CopyWrite> writes)
-    : TaskCompletionSource<ReadOnlyMemory<byte>[]>(TaskCreationOptions.RunContinuationsAsynchronously)
-{
-    /// <summary>The changes.</summary>
-    public IReadOnlyList<CopyWrite> Writes => writes;
-
-    /// <summary>What becomes of the list of tables; null when that stays as it is.</summary>
-    public Func<CopiedTables, CopiedTables>? Tables { get; init; }
-
-    /// <summary>What the records have become.</summary>
-    public ReadOnlyMemory<byte>[] Results { get; } = new ReadOnlyMemory<byte>[writes.Count];
-}
+/// <param name="Writes">The changes of rows.</param>
+/// <param name="Ended">Told on the writer's thread whether they are on the disk; they are not when the node stops.</param>
+/// <param name="Results">Takes the new records; null when nobody needs them.</param>
+/// <param name="Alone">A change of the copy itself, which is made between two entries of rows; null for none.</param>
+internal readonly record struct CopyWrites(IReadOnlyList<CopyWrite> Writes, Action<bool> Ended, ReadOnlyMemory<byte>[]? Results = null, Action? Alone = null);

@@ -1,52 +1,45 @@
-using System.Collections.Immutable;
-using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine.Copies;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>What some copies know of a row.</summary>
-/// <param name="Holders">All who hold a copy.</param>
-/// <param name="Records">Their records, in the same order; null for who has not answered.</param>
-/// <param name="Merged">All of them together; empty when nobody knows anything.</param>
-internal sealed record Gathering(CopyHolders Holders, ImmutableArray<ReadOnlyMemory<byte>?> Records, ReadOnlyMemory<byte> Merged)
+/// <summary>The records that some copies have of a row.</summary>
+internal sealed class Gathering
 {
-    /// <summary>How many have answered.</summary>
-    public int Answered => Records.Count(record => record is not null);
+    private readonly ReadOnlyMemory<byte>?[] _records;
 
-    /// <summary>Brings together what the copies answered.</summary>
-    /// <param name="holders">All who hold a copy.</param>
-    /// <param name="own">The record of this node's copy, for those that have the same.</param>
-    /// <param name="answers">Their answers.</param>
-    public static Gathering Of(CopyHolders holders, ReadOnlyMemory<byte> own, CopyAnswer?[] answers)
+    /// <summary>Brings the records together.</summary>
+    /// <param name="quorum">The copies that were to be reached.</param>
+    /// <param name="generation">The generation before any of them was asked.</param>
+    /// <param name="records">Their records; null for a copy that has not answered.</param>
+    public Gathering(Quorum quorum, long generation, ReadOnlyMemory<byte>?[] records)
     {
-        var records = ImmutableArray.CreateBuilder<ReadOnlyMemory<byte>?>(answers.Length);
-        var merged = ReadOnlyMemory<byte>.Empty;
-        foreach (var answer in answers)
+        (Quorum, Generation, _records) = (quorum, generation, records);
+        foreach (var record in records)
         {
-            if (answer is not { IsDone: true } done)
-            {
-                records.Add(null);
-                continue;
-            }
-
-            var record = done.Reply == CopyReply.Same ? own : done.Record;
-            records.Add(record);
-            merged = CopyRecord.Merge(merged, record);
+            Answered += record is null ? 0 : 1;
+            Merged = CopyRecord.Merge(Merged, record ?? default);
         }
-
-        return new Gathering(holders, records.MoveToImmutable(), merged);
     }
 
-    /// <summary>Whether a copy is known to have all that the copies know together.</summary>
-    public bool HasAll(int copy) => Records[copy] is { } record && record.Span.SequenceEqual(Merged.Span);
+    /// <summary>The copies that were to be reached.</summary>
+    public Quorum Quorum { get; }
 
-    /// <summary>How many copies have it.</summary>
+    /// <summary>The generation in which the records were read.</summary>
+    public long Generation { get; }
+
+    /// <summary>How many have answered.</summary>
+    public int Answered { get; }
+
+    /// <summary>All records together; empty when nobody knows anything.</summary>
+    public ReadOnlyMemory<byte> Merged { get; }
+
+    /// <summary>How many copies have <see cref="Merged"/>.</summary>
     public int HavingAll
     {
         get
         {
             var having = 0;
-            for (var copy = 0; copy < Records.Length; copy++)
+            for (var copy = 0; copy < _records.Length; copy++)
             {
                 having += HasAll(copy) ? 1 : 0;
             }
@@ -54,4 +47,7 @@ internal sealed record Gathering(CopyHolders Holders, ImmutableArray<ReadOnlyMem
             return having;
         }
     }
+
+    /// <summary>Whether a copy is known to have all that the copies know together.</summary>
+    public bool HasAll(int copy) => _records[copy] is { } record && record.Span.SequenceEqual(Merged.Span);
 }

@@ -1,100 +1,128 @@
-using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Transport;
-
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>Brings rows to copies that did not answer when they were written, as soon as they do. Runs only while somebody lacks something.</summary>
-/// <param name="quorums">Asks the copies.</param>
-/// <param name="own">This node's own, which has the rows.</param>
-/// <param name="measures">Told what was brought.</param>
-/// <param name="time">The clock.</param>
-internal sealed class HandOff(Quorums quorums, OwnCopy own, CopyMeasures measures, TimeProvider time) : IAsyncDisposable
+/// <summary>Hinted hand-off: brings rows to a copy that missed their writes, as soon as it answers. Each such copy has a task of its own.</summary>
+/// <param name="parts">This node's copy, and the ways to the others.</param>
+/// <param name="overflowed">Told of a node that lacks more than hints can say.</param>
+internal sealed class HandOff(CopyParts parts, Action<string> overflowed) : IAsyncDisposable
 {
-    private const int MostAtOnce = 256;
+    private const int MostAtOnce = 1000;
+    private const int BytesAtOnce = 4 << 20;
 
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(100);
 
     private readonly CancellationTokenSource _stopping = new();
     private readonly Lock _gate = new();
-    private Task _running = Task.CompletedTask;
+    private readonly Dictionary<string, (Hints Hints, Task Running)> _nodes = new(StringComparer.Ordinal);
 
-    /// <summary>Who lacks what.</summary>
-    public Hints Hints { get; } = new();
-
-    /// <summary>Notes that a node lacks a row.</summary>
-    public void Miss(string node, byte[] place)
+    /// <summary>How many rows wait, by the node that lacks them.</summary>
+    public IReadOnlyDictionary<string, int> Waiting
     {
-        Hints.Add(node, place);
-        lock (_gate)
+        get
         {
-            if (_running.IsCompleted && !_stopping.IsCancellationRequested)
+            lock (_gate)
             {
-                _running = Task.Run(RunAsync);
+                return _nodes.ToDictionary(one => one.Key, one => one.Value.Hints.Count, StringComparer.Ordinal);
             }
         }
+    }
+
+    /// <summary>Notes that a node missed a write. A learner, which has not kept the row, keeps it now.</summary>
+    public void Miss(string node, in CopyRequest write, bool isKeptHere)
+    {
+        if (!isKeptHere)
+        {
+            parts.Own.Open().Write(parts.Admit(write).Write, static _ => { });
+        }
+
+        lock (_gate)
+        {
+            if (_stopping.IsCancellationRequested)
+            {
+                return;
+            }
+
+            if (!_nodes.TryGetValue(node, out var lacking))
+            {
+                var hints = new Hints();
+                _nodes[node] = lacking = (hints, Task.Run(() => RunAsync(node, hints)));
+            }
+
+            if (lacking.Hints.Add(write.Place))
+            {
+                return;
+            }
+        }
+
+        overflowed(node);
     }
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
+        await _stopping.CancelAsync();
         Task running;
         lock (_gate)
         {
-            _stopping.Cancel();
-            running = _running;
+            running = Task.WhenAll(_nodes.Values.Select(one => one.Running));
         }
 
         await running;
         _stopping.Dispose();
     }
 
-    private async Task RunAsync()
+    private async Task RunAsync(string node, Hints hints)
     {
         try
         {
-            while (Hints.Waiting is { Count: > 0 } waiting)
+            for (var answers = false; !IsDone(node, hints);)
             {
-                var all = quorums.Holders;
-                var brought = 0;
-                foreach (var node in waiting.Keys)
+                // One row finds out whether the node is back.
+                await Task.Delay(answers ? TimeSpan.Zero : _pause, parts.Time, _stopping.Token).ConfigureAwait(false);
+                var places = hints.Take(answers ? MostAtOnce : 1);
+                var brought = await BringAsync(node, places).ConfigureAwait(false);
+                answers = brought > 0;
+                if (!hints.Return(places[brought..]))
                 {
-                    brought += await BringAsync(all, node).ConfigureAwait(false);
+                    overflowed(node);
                 }
-
-                if (brought == 0)
-                {
-                    await Task.Delay(_pause, time, _stopping.Token).ConfigureAwait(false);
-                }
-
-                _stopping.Token.ThrowIfCancellationRequested();
             }
         }
         catch (Exception ended) when (ended is OperationCanceledException or ObjectDisposedException)
         {
-            // The node stops. The others compare their copies with this one when it is back.
+            // The node stops. It compares its copy with the others when it is back.
         }
     }
 
-    private async Task<int> BringAsync(CopyHolders all, string node)
+    private bool IsDone(string node, Hints hints)
     {
-        if (!all.Nodes.Contains(node))
+        var isHolder = parts.Gossip.Holders.Nodes.Contains(node);
+        lock (_gate)
         {
-            Hints.Forget(node);
+            return (hints.Count == 0 || !isHolder) && _nodes.Remove(node);
+        }
+    }
+
+    /// <returns>How many of the first places need no hint any more.</returns>
+    private async Task<int> BringAsync(string node, List<byte[]> places)
+    {
+        var copy = parts.Own.Open();
+        await copy.DrainAsync().ConfigureAwait(false);
+        var (generation, writes, count) = (parts.Gossip.Facts.Generation, new List<CopyRequest>(), 0);
+        for (var bytes = 0; count < places.Count && bytes < BytesAtOnce; count++)
+        {
+            if (copy.Find(places[count]) is { IsEmpty: false } record)
+            {
+                writes.Add(CopyRequest.Write(places[count], record, generation));
+                bytes += record.Length;
+            }
+        }
+
+        if (await parts.Peers.AskAllAsync(node, writes, _stopping.Token).ConfigureAwait(false) is null)
+        {
             return 0;
         }
 
-        var places = Hints.Of(node, MostAtOnce);
-        var sent = Array.ConvertAll(places, place => BringAsync(node, place));
-        var kept = await Task.WhenAll(sent).ConfigureAwait(false);
-        var brought = places.Where((_, at) => kept[at]).ToArray();
-        Hints.Remove(node, brought);
-        measures.HandOff(brought.Length);
-        return brought.Length;
+        parts.Measures.ByHandOff.Add(writes.Count);
+        return count;
     }
-
-    /// <summary>What is not here, because this node holds no copy, is left to comparisons.</summary>
-    private async Task<bool> BringAsync(string node, byte[] place) =>
-        own.Open().Find(place) is not { IsEmpty: false } record
-        || await quorums.AskAsync(node, PeerChannel.CopyComparisons, new CopyRequest(CopyQuestion.Write, place, 0, record)).ConfigureAwait(false)
-            is { IsDone: true };
 }

@@ -1,77 +1,75 @@
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// Which rows other copies lack, as far as this node knows: only their places, so a row that is written a thousand times is one hint.
-/// In memory alone; what is forgotten in a crash, or is too much, a comparison finds. For any thread.
+/// The rows that another copy lacks: only their places, so a row that is written a thousand times is one hint. They are in memory alone;
+/// a comparison finds what a crash loses, or what is too much. For any thread.
 /// </summary>
-internal sealed class Hints
+/// <param name="mostBytes">The most memory that they may take.</param>
+internal sealed class Hints(long mostBytes = 64 << 20)
 {
-    /// <summary>The most rows for one node.</summary>
-    public const int Most = 1_000_000;
+    /// <summary>About what a hint takes beside its place.</summary>
+    private const int Overhead = 56;
 
     private readonly Lock _gate = new();
-    private readonly Dictionary<string, HashSet<byte[]>> _rows = new(StringComparer.Ordinal);
+    private readonly HashSet<byte[]> _places = new(PlaceComparer.Instance);
+    private readonly Queue<byte[]> _order = new();
+    private long _bytes;
+    private int _taken;
 
-    /// <summary>The nodes that lack something, and how many rows.</summary>
-    public IReadOnlyDictionary<string, int> Waiting
+    /// <summary>How many there are, those under way included.</summary>
+    public int Count
     {
         get
         {
             lock (_gate)
             {
-                return _rows.ToDictionary(one => one.Key, one => one.Value.Count, StringComparer.Ordinal);
+                return _places.Count + _taken;
             }
         }
     }
 
-    /// <summary>Notes that a node lacks a row.</summary>
-    /// <returns>False when there are too many already: then only a comparison helps.</returns>
-    public bool Add(string node, byte[] place)
+    /// <summary>Notes a row.</summary>
+    /// <returns>False when there are too many already.</returns>
+    public bool Add(byte[] place)
     {
         lock (_gate)
         {
-            if (!_rows.TryGetValue(node, out var rows))
+            if (_bytes < mostBytes && _places.Add(place))
             {
-                _rows.Add(node, rows = new HashSet<byte[]>(PlaceComparer.Instance));
+                _bytes += Overhead + place.Length;
+                _order.Enqueue(place);
             }
 
-            return rows.Count < Most ? rows.Add(place) || true : rows.Contains(place);
+            return _places.Contains(place);
         }
     }
 
-    /// <summary>Some of the rows that a node lacks.</summary>
-    public byte[][] Of(string node, int most)
+    /// <summary>Takes the oldest out, before their rows are read: a write that is missed meanwhile becomes a new hint.</summary>
+    public List<byte[]> Take(int most)
     {
         lock (_gate)
         {
-            return _rows.TryGetValue(node, out var rows) ? [.. rows.Take(most)] : [];
-        }
-    }
-
-    /// <summary>A node has rows now, or needs them no more.</summary>
-    public void Remove(string node, IEnumerable<byte[]> places)
-    {
-        lock (_gate)
-        {
-            if (!_rows.TryGetValue(node, out var rows))
+            var taken = new List<byte[]>();
+            while (taken.Count < most && _order.TryDequeue(out var place))
             {
-                return;
+                _places.Remove(place);
+                _bytes -= Overhead + place.Length;
+                taken.Add(place);
             }
 
-            rows.ExceptWith(places);
-            if (rows.Count == 0)
-            {
-                _rows.Remove(node);
-            }
+            _taken = taken.Count;
+            return taken;
         }
     }
 
-    /// <summary>A node holds no copy any more.</summary>
-    public void Forget(string node)
+    /// <summary>Ends a delivery, and takes back the hints that it left.</summary>
+    /// <returns>False when there was no room for one.</returns>
+    public bool Return(List<byte[]> left)
     {
         lock (_gate)
         {
-            _rows.Remove(node);
+            _taken = 0;
+            return left.TrueForAll(Add);
         }
     }
 }

@@ -3,182 +3,237 @@ using RaftCluster.Node.Consensus.Transport;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>
-/// What waits for one other copy on one channel, and the one frame that is under way to it: what comes meanwhile shares the next.
-/// </summary>
-/// <param name="to">The other node.</param>
-/// <param name="channel">The channel.</param>
-/// <param name="holders">Knows the way.</param>
-/// <param name="time">The clock.</param>
-internal sealed class HolderQueue(string to, PeerChannel channel, ICopyHolders holders, TimeProvider time)
+/// <summary>Waits for the answers of copies. Its methods are called on any thread, and must not block.</summary>
+internal interface ICopyWaiter
 {
-    /// <summary>The most bytes of requests in a frame, and of records that one should answer with.</summary>
-    private const int MostPerFrame = 8 << 20;
+    /// <summary>Takes a copy's answer; null when none will come.</summary>
+    void Take(int copy, CopyAnswer? answer);
 
-    /// <summary>The most requests in a frame.</summary>
+    /// <summary>A copy is slow, or even seems down. Its answer may still come.</summary>
+    void Delay(int copy, bool isDown);
+}
+
+/// <summary>The requests for one other copy on one channel. One frame is under way at a time, and what comes meanwhile shares the next.</summary>
+internal sealed class HolderQueue
+{
+    private const int MostPerFrame = 4 << 20;
     private const int MostRequests = 1024;
-
-    /// <summary>The most bytes that may wait.</summary>
     private const long MostWaiting = 64 << 20;
 
-    /// <summary>How long an answer may take: what takes longer is done by another copy.</summary>
-    private static readonly TimeSpan _limit = TimeSpan.FromSeconds(1);
-
-    /// <summary>After a failure what comes waits for so long, and is tried together: each attempt costs more than a request.</summary>
+    /// <summary>After a failure requests wait for so long, and are tried together: each attempt costs more than a request.</summary>
     private static readonly TimeSpan _rest = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>A frame that takes longer than this is late, and others are asked first.</summary>
-    private static readonly TimeSpan _late = TimeSpan.FromMilliseconds(20);
+    /// <summary>A frame that takes longer than this is late, and other copies are asked too.</summary>
+    private static readonly TimeSpan _late = TimeSpan.FromMilliseconds(10);
 
+    /// <summary>How long a write that no client waits for stays here, so that more share its frame and its sync.</summary>
+    private static readonly TimeSpan _linger = TimeSpan.FromMilliseconds(4);
+
+    /// <summary>How long a failure says something about the other node.</summary>
+    private static readonly TimeSpan _remembered = TimeSpan.FromSeconds(5);
+
+    private readonly string _to;
+    private readonly PeerChannel _channel;
+    private readonly ICopyHolders _holders;
+    private readonly Gossip _gossip;
+    private readonly TimeProvider _time;
+    private readonly ITimer _starter;
+    private readonly ITimer _watch;
     private readonly Lock _gate = new();
     private readonly Queue<Pending> _waiting = new();
+    private List<Pending>? _underWay;
     private long _waitingBytes;
-    private bool _underWay;
-    private bool _isResting;
-    private long _sentAt;
+    private bool _isDue;
+    private bool _isTimed;
+    private volatile bool _isLate;
     private long _failedAt;
 
-    /// <summary>Whether it answered last time, and is not late now.</summary>
-    public bool IsWell
+    /// <summary>Makes the queue to a node.</summary>
+    public HolderQueue(string to, PeerChannel channel, ICopyHolders holders, Gossip gossip, TimeProvider time)
     {
-        get
-        {
-            lock (_gate)
-            {
-                return _failedAt == 0 && !(_underWay && time.GetElapsedTime(_sentAt) > _late);
-            }
-        }
+        (_to, _channel, _holders, _gossip, _time) = (to, channel, holders, gossip, time);
+        _starter = time.CreateTimer(_ => Start(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        _watch = time.CreateTimer(_ => TellDelay(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
+
+    /// <summary>Whether the last attempt failed, a short while ago.</summary>
+    public bool IsDown => Volatile.Read(ref _failedAt) is not 0 and var at && _time.GetElapsedTime(at) < _remembered;
+
+    /// <summary>Whether an answer is likely to come soon.</summary>
+    public bool IsWell => !_isLate && !IsDown;
 
     /// <summary>Asks.</summary>
-    /// <returns>The answer; null when none came.</returns>
-    public Task<CopyAnswer?> AskAsync(in CopyRequest request)
+    /// <param name="request">The request.</param>
+    /// <param name="waiter">Takes the answer.</param>
+    /// <param name="copy">The number by which the waiter knows this copy.</param>
+    /// <param name="isUrgent">Whether somebody waits for this very answer.</param>
+    public void Ask(in CopyRequest request, ICopyWaiter waiter, int copy, bool isUrgent = true)
     {
-        var pending = new Pending(request);
+        List<Pending>? taken = null;
+        bool hasRoom, isWell;
         lock (_gate)
         {
-            if (_waitingBytes + request.Length > MostWaiting)
+            (hasRoom, isWell) = (_waitingBytes + request.Length <= MostWaiting, IsWell);
+            if (hasRoom)
             {
-                return Task.FromResult<CopyAnswer?>(null);
+                Enqueue(new Pending(request, waiter, copy));
+                _isDue |= isUrgent && !IsDown;
+                taken = Take();
             }
-
-            _waitingBytes += request.Length;
-            _waiting.Enqueue(pending);
         }
 
-        Send();
-        return pending.Task;
+        if (!hasRoom)
+        {
+            waiter.Take(copy, null);
+        }
+        else if (!isWell)
+        {
+            waiter.Delay(copy, IsDown);
+        }
+
+        Send(taken);
     }
 
-    private void Send()
+    private void Enqueue(in Pending pending)
     {
-        if (Take() is { } taken)
+        _waitingBytes += pending.Request.Length;
+        _waiting.Enqueue(pending);
+    }
+
+    private void Start()
+    {
+        List<Pending>? taken;
+        lock (_gate)
+        {
+            (_isTimed, _isDue) = (false, _waiting.Count > 0);
+            taken = Take();
+        }
+
+        Send(taken);
+    }
+
+    /// <summary>The next frame's requests, if it is to go now. Called under the lock.</summary>
+    private List<Pending>? Take()
+    {
+        if (_waiting.Count > 0 && !_isDue && !_isTimed)
+        {
+            _isTimed = true;
+            _starter.Change(IsDown ? _rest : _linger, Timeout.InfiniteTimeSpan);
+        }
+
+        if (_underWay is not null || _waiting.Count == 0 || !_isDue)
+        {
+            return null;
+        }
+
+        var taken = new List<Pending>(Math.Min(_waiting.Count, MostRequests));
+        var bytes = 0L;
+        while (taken.Count < MostRequests && _waiting.TryPeek(out var next) && (bytes == 0 || bytes + next.Request.Length <= MostPerFrame))
+        {
+            bytes += next.Request.Length;
+            taken.Add(_waiting.Dequeue());
+        }
+
+        _waitingBytes -= bytes;
+        _isDue = _waiting.Count > 0;
+        _watch.Change(_late, Timeout.InfiniteTimeSpan);
+        return _underWay = taken;
+    }
+
+    private void Send(List<Pending>? taken)
+    {
+        if (taken is not null)
         {
             _ = SendAsync(taken);
         }
     }
 
-    private List<Pending>? Take()
-    {
-        lock (_gate)
-        {
-            if (_underWay || _isResting || _waiting.Count == 0)
-            {
-                return null;
-            }
-
-            if (_failedAt != 0 && _rest - time.GetElapsedTime(_failedAt) is { Ticks: > 0 } left)
-            {
-                _isResting = true;
-                _ = RestAsync(left);
-                return null;
-            }
-
-            var taken = new List<Pending>(Math.Min(_waiting.Count, MostRequests));
-            var bytes = 0L;
-            while (taken.Count < MostRequests && _waiting.TryPeek(out var next) && (bytes == 0 || bytes + next.Request.Length <= MostPerFrame))
-            {
-                bytes += next.Request.Length;
-                _waitingBytes -= next.Request.Length;
-                taken.Add(_waiting.Dequeue());
-            }
-
-            (_underWay, _sentAt) = (true, time.GetTimestamp());
-            return taken;
-        }
-    }
-
-    private async Task RestAsync(TimeSpan left)
-    {
-        await Task.Delay(left, time).ConfigureAwait(false);
-        lock (_gate)
-        {
-            (_isResting, _failedAt) = (false, _failedAt == 0 ? 0 : 1);
-        }
-
-        Send();
-    }
-
     private async Task SendAsync(List<Pending> taken)
+    {
+        var wasDown = IsDown;
+        var answers = await TryAsync(taken, seconds: wasDown ? 2 : 1).ConfigureAwait(false);
+        if (answers is null && !wasDown)
+        {
+            // The connection may have been an old one, or this machine stood still. Every request can be repeated.
+            TellDelay();
+            answers = await TryAsync(taken, seconds: 2).ConfigureAwait(false);
+        }
+
+        // The next frame goes out before this one's callers are woken.
+        Send(Finish(taken, answers));
+        for (var at = 0; at < taken.Count; at++)
+        {
+            if (answers is null || !answers[at].IsRefused(CopyRefusal.TooMuch))
+            {
+                taken[at].Waiter.Take(taken[at].Copy, answers?[at]);
+            }
+        }
+    }
+
+    private async ValueTask<CopyAnswer[]?> TryAsync(List<Pending> taken, int seconds)
     {
         CopyAnswer[]? answers = null;
         try
         {
-            if (holders.LinkTo(to) is { } link)
+            if (_holders.LinkTo(_to) is { } link)
             {
-                var frame = CopyFrames.Ask(holders.Holders.Configuration, taken.ConvertAll(pending => pending.Request));
-                answers = await link.AskCopyAsync(channel, frame, body => CopyFrames.ReadAnswer(body, taken.Count), _limit, CancellationToken.None)
+                var frame = CopyFrames.Ask(_gossip.Encoded, taken.ConvertAll(static pending => pending.Request));
+                // No client waits for a comparison, whose answers may be long.
+                var limit = TimeSpan.FromSeconds((seconds * (_channel == PeerChannel.CopyComparisons ? 3 : 1)) + (frame.Length >> 20));
+                (var facts, answers) = await link.AskCopyAsync(_channel, frame, body => CopyFrames.ReadAnswer(body, taken.Count), limit, CancellationToken.None)
                     .ConfigureAwait(false);
+                _gossip.Hear(facts);
             }
         }
-        catch (PeerUnavailableException)
+        catch (Exception away) when (away is PeerUnavailableException or ObjectDisposedException or InvalidDataException)
         {
-            // Whoever waits asks another copy.
+            answers = null;
         }
 
+        Volatile.Write(ref _failedAt, answers is null ? _time.GetTimestamp() : 0);
+        return answers;
+    }
+
+    private List<Pending>? Finish(List<Pending> taken, CopyAnswer[]? answers)
+    {
         lock (_gate)
         {
-            _underWay = false;
-            _failedAt = answers is null ? time.GetTimestamp() : 0;
-            if (answers is null)
+            (_underWay, _isLate) = (null, false);
+            for (var at = 0; at < answers?.Length; at++)
             {
-                // They would wait for the same.
-                taken.AddRange(_waiting);
-                _waiting.Clear();
-                _waitingBytes = 0;
+                if (answers[at].IsRefused(CopyRefusal.TooMuch))
+                {
+                    Enqueue(taken[at]);
+                    _isDue = true;
+                }
             }
-            else
-            {
-                AskAgain(taken, answers);
-            }
-        }
 
-        // The next frame goes out before this one's callers are woken.
-        Send();
-        for (var at = 0; at < taken.Count; at++)
-        {
-            if (answers is null || !answers[at].IsToBeAskedAgain)
+            // One frame's worth gets an attempt of its own, for the node may be back. More would pile up while it is silent.
+            while (answers is null && _waiting.Count > 1 && (_waiting.Count > MostRequests || _waitingBytes > MostPerFrame))
             {
-                taken[at].TrySetResult(answers?[at]);
+                taken.Add(_waiting.Dequeue());
+                _waitingBytes -= taken[^1].Request.Length;
             }
+
+            return Take();
         }
     }
 
-    /// <summary>What had no room in the answer goes into the next frame.</summary>
-    private void AskAgain(List<Pending> taken, CopyAnswer[] answers)
+    private void TellDelay()
     {
-        for (var at = 0; at < taken.Count; at++)
+        Pending[] delayed;
+        lock (_gate)
         {
-            if (answers[at].IsToBeAskedAgain)
-            {
-                _waitingBytes += taken[at].Request.Length;
-                _waiting.Enqueue(taken[at]);
-            }
+            _isLate = _underWay is not null;
+            delayed = _underWay is null ? [] : [.. _underWay, .. _waiting];
+        }
+
+        var isDown = IsDown;
+        foreach (var pending in delayed)
+        {
+            pending.Waiter.Delay(pending.Copy, isDown);
         }
     }
 
-    private sealed class Pending(CopyRequest request) : TaskCompletionSource<CopyAnswer?>(TaskCreationOptions.RunContinuationsAsynchronously)
-    {
-        public CopyRequest Request => request;
-    }
+    private readonly record struct Pending(CopyRequest Request, ICopyWaiter Waiter, int Copy);
 }

@@ -3,7 +3,6 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Routing;
 using RaftCluster.StateMachine;
-using RaftCluster.StateMachine.Copies;
 using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Leaderless;
@@ -14,38 +13,56 @@ namespace RaftCluster.Node.Leaderless;
 /// </summary>
 internal sealed class LeaderlessNode : ICopyDuties, IAsyncDisposable
 {
-    /// <summary>The most bytes of records in one answer: the rest is asked for again.</summary>
-    private const long MostPerAnswer = 16 << 20;
+    /// <summary>How long a node that stops waits for its last writes to reach the others.</summary>
+    private static readonly TimeSpan _farewell = TimeSpan.FromMilliseconds(300);
 
     private readonly ICopyHolders _holders;
     private readonly IStateMachine _store;
-    private readonly string _data;
     private readonly OwnCopy _own;
-    private readonly Quorums _quorums;
+    private readonly CopyParts _parts;
+    private readonly AntiEntropy _entropy;
+    private readonly CopyServer _server;
     private readonly HandOff _handOff;
     private readonly CopyKeeper _keeper;
 
     /// <summary>Makes one.</summary>
-    /// <param name="data">The data folder.</param>
-    /// <param name="holders">Who holds the copies.</param>
+    /// <param name="options">The settings.</param>
+    /// <param name="holders">The nodes that hold the copies.</param>
     /// <param name="store">The rows that define the tables.</param>
     /// <param name="time">The clock.</param>
     /// <param name="logger">Where it logs.</param>
-    public LeaderlessNode(string data, ICopyHolders holders, IStateMachine store, TimeProvider time, ILogger logger)
+    public LeaderlessNode(LeaderlessOptions options, ICopyHolders holders, IStateMachine store, TimeProvider time, ILogger logger)
     {
-        (_holders, _store, _data) = (holders, store, data);
-        _own = new OwnCopy(data, holders, store, time, logger);
+        (_holders, _store) = (holders, store);
         Tables = new TableRouter(store);
-        _quorums = new Quorums(holders, _own, (node, place) => _handOff!.Miss(node, place), time);
-        _handOff = new HandOff(_quorums, _own, Measures, time);
-        _keeper = new CopyKeeper(_own, _quorums, Tables, Measures, time, logger);
-        Rows = new LeaderlessRows(_quorums, _own, Measures, new CopyClock(time));
-        Pages = new RowPages(_quorums, _own, Rows);
-        Survey = new CopySurvey(_quorums, _own, Rows);
+        _own = new OwnCopy(options.Data, holders, Tables, time, logger);
+        var gossip = new Gossip(options, holders, _own);
+        _parts = new CopyParts(options, Tables, _own, gossip, new CopyPeers(holders, gossip, time), time);
+        _entropy = new AntiEntropy(_parts, logger);
+        _handOff = new HandOff(_parts, _entropy.Demand);
+        var transition = new Transition(_parts, _entropy);
+        _server = new CopyServer(_parts, _entropy, transition, () => _keeper!.Wake());
+        Sweep = new TombstoneSweep(_parts, _server);
+        _keeper = new CopyKeeper(_parts, store, _entropy, transition, Sweep);
+        Rows = new LeaderlessRows(_parts, new Quorums(_parts, _handOff), transition);
+        Pages = new RowPages(_parts);
+        Survey = new CopySurvey(_parts, _server, _entropy, Rows);
         holders.CopyDuties = this;
         store.DefinitionsChanged = Look;
         Look();
+        _keeper.Start();
     }
+
+    /// <summary>How many copies a row has.</summary>
+    public int Copies => _holders.Holders.Nodes.Length;
+
+    /// <summary>Forgets tombstones.</summary>
+    public TombstoneSweep Sweep { get; }
+
+    /// <summary>How long ago this copy was compared with each other one.</summary>
+    public IEnumerable<(string Node, TimeSpan Age)> Compared => Tables.Leaderless.Count > 0 && _holders.Holders is { Own: >= 0 } all
+        ? all.Others.Select(node => (node, _entropy.AgeOf(node)))
+        : [];
 
     /// <summary>Which tables have no leader.</summary>
     public TableRouter Tables { get; }
@@ -60,10 +77,12 @@ internal sealed class LeaderlessNode : ICopyDuties, IAsyncDisposable
     public CopySurvey Survey { get; }
 
     /// <summary>What it counts.</summary>
-    public CopyMeasures Measures { get; } = new();
+    public CopyMeasures Measures => _parts.Measures;
 
     /// <summary>How many tables its own copy has that lack rows which it acknowledged.</summary>
-    public int Incomplete => _own.Current?.Tables.States.Values.Count(isComplete => !isComplete) ?? 0;
+    public int Incomplete => _own.Current is { } copy && _parts.Gossip.Holders.Own >= 0
+        ? Tables.Leaderless.Count(table => copy.Tables.Has(table.Created) && copy.Tables.StandingOf(table.Created) == Standing.Incomplete)
+        : 0;
 
     /// <summary>How many rows of its own copy have several versions.</summary>
     public int OpenConflicts => _own.Current?.Several.Count ?? 0;
@@ -74,33 +93,14 @@ internal sealed class LeaderlessNode : ICopyDuties, IAsyncDisposable
         : 0;
 
     /// <summary>How many rows wait for a node that did not answer, by its name.</summary>
-    public IReadOnlyDictionary<string, int> Waiting => _handOff.Hints.Waiting;
+    public IReadOnlyDictionary<string, int> Waiting => _handOff.Waiting;
 
     /// <inheritdoc/>
-    public async ValueTask<byte[]> AnswerAsync(PeerChannel channel, ReadOnlyMemory<byte> body, CancellationToken token)
-    {
-        var (configuration, requests) = CopyFrames.ReadAsk(body);
-        var answers = new CopyAnswer[requests.Length];
-        var writes = new List<CopyWrite>();
-        var told = 0L;
-        for (var at = 0; at < requests.Length; at++)
-        {
-            answers[at] = await AnswerAsync(configuration, requests[at], told).ConfigureAwait(false);
-            told += answers[at].Record.Length;
-            if (answers[at].Reply == CopyReply.Kept)
-            {
-                var record = requests[at].Record;
-                writes.Add(new CopyWrite(requests[at].Place, kept => CopyRecord.Merge(kept, record)));
-            }
-        }
+    public ValueTask<byte[]> AnswerAsync(PeerChannel channel, ReadOnlyMemory<byte> body, CancellationToken token) => _server.AnswerAsync(body);
 
-        if (writes.Count > 0)
-        {
-            await _own.Open().WriteAsync(writes).ConfigureAwait(false);
-        }
-
-        return CopyFrames.Answer(answers);
-    }
+    /// <inheritdoc/>
+    public ValueTask<string?> PrepareVoteChangeAsync(string node, bool isAlive, CancellationToken cancellation) =>
+        new VoterGate(_parts, _server).PrepareAsync(node, isAlive, cancellation);
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
@@ -108,50 +108,49 @@ internal sealed class LeaderlessNode : ICopyDuties, IAsyncDisposable
         _store.DefinitionsChanged = null;
         _holders.CopyDuties = null;
         await _keeper.DisposeAsync();
+        if (_own.Current?.Tables.States.Keys.FirstOrDefault() is > 0 and var table)
+        {
+            Task sent = Task.WhenAll(_parts.Gossip.Holders.Others.Select(node => _parts.Peers.AskAsync(node, CopyRequest.About(CopyQuestion.Ping, table), PeerChannel.CopyWrites)));
+            await sent.WaitAsync(_farewell, _parts.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
         await _handOff.DisposeAsync();
         await _own.DisposeAsync();
     }
 
-    /// <summary>
-    /// Whether a voter may leave: a majority of the others must have every write that was acknowledged before the members changed last, or one
-    /// more change could take its last copies away.
-    /// </summary>
-    /// <param name="node">The voter.</param>
-    public async Task<bool> MayLeaveAsync(string node)
-    {
-        var all = _holders.Holders;
-        if (Tables.Leaderless.Count == 0 || !all.Nodes.Contains(node))
-        {
-            return true;
-        }
-
-        var others = all.Nodes.Remove(node);
-        var asked = new CopyRequest(CopyQuestion.Settled, CopyKey.Of(0, []), 0, default);
-        var settled = await Task.WhenAll(others.Select(async other => other == (all.Own < 0 ? null : all.Nodes[all.Own])
-            ? _keeper.IsSettled
-            : await _quorums.AskAsync(other, PeerChannel.CopyComparisons, asked).ConfigureAwait(false) is { IsDone: true })).ConfigureAwait(false);
-        return settled.Count(isSettled => isSettled) > others.Length / 2;
-    }
-
     /// <summary>Gathers all rows of tables without a leader into a file, for a backup: first this copy gets what it lacks of the others'.</summary>
+    /// <param name="isLocal">Whether fewer copies than a majority will do.</param>
+    /// <param name="stop">Ends it.</param>
     /// <returns>Null when there are no such tables.</returns>
-    public async Task<CopiesFile?> GatherAsync(CancellationToken stop)
+    /// <exception cref="IOException">Too few copies answer, or the file can't be written.</exception>
+    public async Task<CopiesFile?> GatherAsync(bool isLocal, CancellationToken stop)
     {
-        if (Tables.Leaderless.Count == 0)
+        var tables = Tables.Leaderless;
+        if (tables.Count == 0)
         {
             return null;
         }
 
-        foreach (var table in Tables.Leaderless)
+        foreach (var table in tables)
         {
-            _ = await Survey.CompareAsync(table, stop).ConfigureAwait(false);
+            var copy = await _own.OpenAsync(table.Created).ConfigureAwait(false);
+            var others = await Survey.FetchAsync(table, stop).ConfigureAwait(false);
+            var all = _parts.Gossip.Holders;
+            var sound = others.Count(other => other.Result is { IsWhole: true, Standing: not Standing.Incomplete })
+                + (all.Own >= 0 && copy.Tables.StandingOf(table.Created) != Standing.Incomplete ? 1 : 0);
+            if (sound < all.Majority && !isLocal)
+            {
+                throw new IOException(
+                    $"only {sound} of {all.Nodes.Length} copies of {table.Name} answer and are complete, so the backup might lack acknowledged writes: "
+                    + $"see 'raftctl table copies {table.Name}', or ask for a local backup");
+            }
         }
 
-        var path = Path.Combine(_data, $"{LocalCopy.FolderName}.backup-{Guid.NewGuid():n}");
+        var path = Path.Combine(_parts.Options.Data, $"{OwnCopy.BackupPrefix}{Guid.NewGuid():n}");
         try
         {
             await using var file = new FileStream(path, FileMode.CreateNew, FileAccess.Write, FileShare.Read, 128 << 10);
-            await CopyDump.WriteAsync(file, _own.Open(), Tables.Leaderless.Select(table => table.Created), stop).ConfigureAwait(false);
+            await CopyDump.WriteAsync(file, _own.Open(), tables.Select(table => table.Created), stop).ConfigureAwait(false);
             return new CopiesFile(path, file.Length);
         }
         catch
@@ -165,51 +164,8 @@ internal sealed class LeaderlessNode : ICopyDuties, IAsyncDisposable
     {
         if (Tables.Leaderless.Count > 0 || _own.IsThere)
         {
+            _own.NoteLosses();
             _keeper.Wake();
         }
-    }
-
-    /// <summary>Answers a request; a write is only let in.</summary>
-    private async ValueTask<CopyAnswer> AnswerAsync(long configuration, CopyRequest request, long told)
-    {
-        var table = CopyKey.TableOf(request.Place);
-        if (configuration < _holders.Holders.Configuration)
-        {
-            return CopyAnswer.Refuse(CopyRefusal.OldConfiguration);
-        }
-
-        if (request.Question == CopyQuestion.Settled)
-        {
-            return _keeper.IsSettled ? new CopyAnswer(CopyReply.Same, default) : CopyAnswer.Refuse(CopyRefusal.Incomplete);
-        }
-
-        if (Tables.IsGone(table))
-        {
-            return CopyAnswer.Refuse(CopyRefusal.TableGone);
-        }
-
-        if (request.Question == CopyQuestion.Write)
-        {
-            await _own.OpenAsync(table).ConfigureAwait(false);
-            return CopyAnswer.Kept;
-        }
-
-        if (request.Question == CopyQuestion.State)
-        {
-            return CopyAnswer.Tell(CopyState.Of(await _own.OpenAsync(table).ConfigureAwait(false), table).Encode());
-        }
-
-        return await _own.OpenCompleteAsync(table).ConfigureAwait(false) is not { } copy ? CopyAnswer.Refuse(CopyRefusal.Incomplete)
-            : request.Question == CopyQuestion.Read ? Read(copy, request, told)
-            : request.Question == CopyQuestion.Compare ? Comparison.Answer(copy, request)
-            : throw new InvalidDataException($"no copy is asked question {request.Question}");
-    }
-
-    private static CopyAnswer Read(LocalCopy copy, in CopyRequest request, long told)
-    {
-        var record = copy.Find(request.Place);
-        return CopyRecord.HashOf(record.Span) == request.Known ? new CopyAnswer(CopyReply.Same, default)
-            : told > 0 && told + record.Length > MostPerAnswer ? CopyAnswer.Refuse(CopyRefusal.TooMuch)
-            : CopyAnswer.Tell(record);
     }
 }

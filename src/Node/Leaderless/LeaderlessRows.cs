@@ -1,4 +1,3 @@
-using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine.Copies;
 using RaftCluster.StateMachine.Versions;
@@ -10,188 +9,133 @@ namespace RaftCluster.Node.Leaderless;
 /// a read that finds copies unequal has the newest version kept by a majority before it answers. So with majorities each row is
 /// linearizable, whatever the clocks say.
 /// </summary>
-/// <param name="quorums">Asks the copies.</param>
-/// <param name="own">This node's own.</param>
-/// <param name="measures">Told of reads that found copies unequal.</param>
-/// <param name="clock">The times of writes.</param>
-internal sealed class LeaderlessRows(Quorums quorums, OwnCopy own, CopyMeasures measures, CopyClock clock)
+internal sealed class LeaderlessRows(CopyParts parts, Quorums quorums, Transition transition)
 {
-    /// <summary>The most versions of a row that plain writes may make.</summary>
+    /// <summary>The most versions of a row that writes may make.</summary>
     public const int MostVersions = 32;
-
-    private readonly ulong _passing = NewOrigin();
 
     /// <summary>Reads a row.</summary>
     public async ValueTask<RowOutcome> ReadAsync(Table table, byte[] key, RowTerms terms, CancellationToken cancellation)
     {
-        var place = CopyKey.Of(table.Created, key);
-        var (gathered, refusal) = await GatherAsync(table, place, terms.R ?? table.Definition.Leaderless!.R, "r", terms, cancellation).ConfigureAwait(false);
-        if (refusal is not null)
+        var (place, copy) = (CopyKey.Of(table.Created, key), await parts.Own.OpenAsync(table.Created).ConfigureAwait(false));
+        if (terms.Check(parts.Gossip.Holders) is { } beyond)
         {
-            return refusal;
+            return parts.Measures.Count(beyond);
         }
 
-        return await RepairAsync(table, place, gathered!, terms, cancellation).ConfigureAwait(false) ?? Show(table, place, gathered!.Merged);
+        var gathered = await quorums.GatherAsync(copy, place, terms.In(table), isWrite: false, cancellation).ConfigureAwait(false);
+        return parts.Measures.Count(
+            TooFew(gathered.Answered, gathered.Quorum) ?? await RepairAsync(copy, place, gathered, cancellation).ConfigureAwait(false) ?? Show(table, place, gathered.Merged));
     }
 
     /// <summary>Writes a row.</summary>
     /// <param name="table">Its table.</param>
     /// <param name="key">Its key.</param>
-    /// <param name="value">What it becomes, as it is kept; null to remove it.</param>
+    /// <param name="value">The row as it is kept; null to remove it.</param>
     /// <param name="ttlMs">How long it is to be there; 0 for ever.</param>
-    /// <param name="context">What the writer was shown, and replaces; null when it does not say.</param>
-    /// <param name="terms">What it asks of the copies.</param>
+    /// <param name="context">The versions that the writer was shown, and replaces; null when it does not say.</param>
+    /// <param name="terms">The copies that it must reach.</param>
     /// <param name="cancellation">Ends the wait.</param>
     public async ValueTask<RowOutcome> WriteAsync(
         Table table, byte[] key, ReadOnlyMemory<byte>? value, long ttlMs, string? context, RowTerms terms, CancellationToken cancellation)
     {
-        var (place, rule) = (CopyKey.Of(table.Created, key), table.Definition.Conflicts);
-        Seen? seen = null;
-        if (context is not null && (seen = ContextToken.Read(context, place)) is null)
+        var (place, copy) = (CopyKey.Of(table.Created, key), await parts.Own.OpenAsync(table.Created).ConfigureAwait(false));
+        var seen = context is null ? null : ContextToken.Read(context, place);
+        if ((context is not null && seen is null ? new RowOutcome.WrongContext() : terms.Check(parts.Gossip.Holders)) is { } wrong)
         {
-            return new RowOutcome.WrongContext();
+            return parts.Measures.Count(wrong);
         }
 
-        var (gathered, refusal) = await GatherAsync(table, place, terms.OnAll ? quorums.Holders.Nodes.Length : terms.W ?? table.Definition.Leaderless!.W, "w", terms, cancellation).ConfigureAwait(false);
-        if (refusal is not null)
+        terms = terms.In(table);
+        var gathered = await quorums.GatherAsync(copy, place, terms, isWrite: true, cancellation).ConfigureAwait(false);
+        var row = CopyRecord.Read(gathered.Merged);
+        var live = ShownRow.Live(row, parts.Clock.Now);
+        if ((TooFew(gathered.Answered, gathered.Quorum) ?? Refuse(table.Definition.Conflicts, row, live.Count, value is null, seen)) is { } refusal)
         {
-            return refusal;
+            return parts.Measures.Count(refusal);
         }
 
-        var row = CopyRecord.Read(gathered!.Merged);
-        var live = Live(row);
-        if (value is null && live.Count == 0)
+        var isAbsent = value is null && live.Count == 0;
+        if (isAbsent && seen is null && gathered.Answered >= gathered.Quorum.All.Majority && terms.W is null)
         {
-            // As a read: nobody may find the row after this.
-            return await RepairAsync(table, place, gathered, terms, cancellation).ConfigureAwait(false) ?? new RowOutcome.Absent();
+            // As a read: nobody may find the row after this. With other quorums a copy that was not asked may have it, and needs a tombstone.
+            return parts.Measures.Count(await RepairAsync(copy, place, gathered, cancellation).ConfigureAwait(false) ?? new RowOutcome.Absent());
         }
 
-        if (seen is null && rule.KeepsAll())
+        var write = new RowWrite(table.Definition, value, ttlMs, seen ?? (value is null ? row.Seen : Seen.Nothing), parts.Clock);
+        var stamped = table.Definition.Conflicts == ConflictRule.Newest
+            ? write.Replace(row, copy.Origin, parts.Gossip.Facts.Floor)
+            : await AddVersionAsync(copy, place, gathered, row, write).ConfigureAwait(false);
+        if (stamped.Refusal is not null)
         {
-            if (live.Count > 1 && (value is null || rule == ConflictRule.Prompt))
-            {
-                return new RowOutcome.ConflictOpen(live.Count);
-            }
-
-            if (live.Count >= MostVersions)
-            {
-                return new RowOutcome.TooManyVersions(MostVersions);
-            }
+            return parts.Measures.Count(stamped.Refusal);
         }
 
-        var write = new RowWrite(value, ttlMs, value is null ? seen ?? row.Seen : seen ?? Seen.Nothing);
-        return await KeepAsync(table, place, gathered, row, write, terms, cancellation).ConfigureAwait(false);
+        var request = CopyRequest.Write(place, stamped.Record, gathered.Generation);
+        var (having, quorum) = await quorums.SpreadAsync(copy, request, terms, read: null, cancellation).ConfigureAwait(false);
+        if (having == 1 && quorum.All.Own >= 0 && transition.IsWanted(quorum.All))
+        {
+            having = await PassOnAsync(copy, request, cancellation).ConfigureAwait(false);
+        }
+
+        var (copies, isEnough) = (new CopyCount(having, quorum.All.Nodes.Length), having >= quorum.Needed && gathered.Answered >= gathered.Quorum.Needed);
+        return parts.Measures.Count(!quorum.IsMetBy(having) ? new RowOutcome.Unconfirmed(having, quorum.Needed, copies.Of)
+            : isAbsent ? new RowOutcome.Absent()
+            : value is null ? new RowOutcome.Removed(stamped.Version!.Stamp.Time, copies, isEnough)
+            : new RowOutcome.Written(ShownRow.Of(stamped.Version!), copies, isEnough, stamped.Alone is { } all ? ContextToken.Write(all, place) : null));
     }
 
-    /// <summary>A new random id.</summary>
-    public static ulong NewOrigin() => (ulong)Random.Shared.NextInt64(1, long.MaxValue);
+    private static RowOutcome.TooFewCopies? TooFew(int answered, Quorum quorum) =>
+        quorum.IsMetBy(answered) ? null : new RowOutcome.TooFewCopies(answered, quorum.Needed, quorum.All.Nodes.Length);
 
-    private async ValueTask<RowOutcome> KeepAsync(
-        Table table, byte[] place, Gathering gathered, RowVersions row, RowWrite write, RowTerms terms, CancellationToken cancellation)
-    {
-        var all = gathered.Holders;
-        ReadOnlyMemory<byte> record;
-        RowVersion version;
-        if (table.Definition.Conflicts == ConflictRule.Newest)
-        {
-            var time = clock.Next(row.Newest?.Stamp.Time ?? 0);
-#if CHAOS
-            time = StateMachine.Mutant.Is(StateMachine.Mutant.StampWithoutAsking) ? StateMachine.Mutant.LocalClock() : time;
-#endif
-            version = write.Stamp(row, Stamp.At(time, _passing), IsLive);
-            record = CopyRecord.Encode(version);
-        }
-        else
-        {
-            (version, record) = await AddVersionAsync(table, place, all.Own >= 0, row, write).ConfigureAwait(false);
-        }
-
-        int having, needed;
-        do
-        {
-            // Those who hold the copies now are asked again when others did before: to merge the same once more changes nothing.
-            all = quorums.Holders;
-            needed = terms.OnAll ? all.Nodes.Length : terms.W ?? table.Definition.Leaderless!.W ?? all.Majority;
-            having = await quorums.SpreadAsync(all, place, record, has: null, needed, cancellation).ConfigureAwait(false);
-        }
-        while (quorums.Holders.Configuration != all.Configuration && !cancellation.IsCancellationRequested);
-
-        var isEnough = having >= needed;
-        if (!isEnough && !(IsSloppy(table, terms) && having > 0))
-        {
-            return new RowOutcome.Unconfirmed(having, needed, all.Nodes.Length);
-        }
-
-        var copies = new CopyCount(having, all.Nodes.Length);
-        return write.Value is null
-            ? new RowOutcome.Removed(version.Stamp.Time, copies, isEnough)
-            : new RowOutcome.Written(Show(version), copies, isEnough);
-    }
+    private RowOutcome? Refuse(ConflictRule rule, RowVersions row, int live, bool isDelete, Seen? seen) =>
+        !isDelete && parts.Options.IsDiskLow() ? new RowOutcome.DiskLow()
+        // Such a context would replace writes that are yet to come.
+        : seen is not null && Tombstones.Latest(seen) is var latest && latest > Tombstones.Latest(row.Seen) && parts.Clock.IsFarAhead(latest) ? new RowOutcome.WrongContext()
+        : seen is null && live > 1 && (isDelete || rule == ConflictRule.Prompt) ? new RowOutcome.ConflictOpen(live)
+        : null;
 
     /// <summary>
-    /// Where versions stand side by side, a copy stamps the write with its own id, and has it on its disk before others hear of it. A node
-    /// without a complete copy makes up an id for this write alone.
+    /// Stamps a write with this copy's id, and has it on this disk before others hear of it: a stamp says that all earlier writes of the row
+    /// with that id were seen. A learner keeps the rows that it writes for the same reason.
     /// </summary>
-    private async ValueTask<(RowVersion Version, ReadOnlyMemory<byte> Record)> AddVersionAsync(
-        Table table, byte[] place, bool isHolder, RowVersions known, RowWrite write)
+    private async ValueTask<Stamped> AddVersionAsync(LocalCopy copy, byte[] place, Gathering gathered, RowVersions known, RowWrite write)
     {
-        var columns = table.Definition.Conflicts == ConflictRule.Merge ? MergeDefinition.RulesOf(table.Definition) : null;
-        RowVersion? made = null;
-        var copy = isHolder ? await own.OpenCompleteAsync(CopyKey.TableOf(place)).ConfigureAwait(false) : null;
-        if (copy is null)
+        var stamped = new Stamped(new RowOutcome.TooFewCopies(0, gathered.Quorum.Needed, gathered.Quorum.All.Nodes.Length));
+        await copy.WriteAsync([new CopyWrite(place, kept =>
         {
-            made = write.Stamp(known, Stamp.At(clock.Next(Latest(known)), NewOrigin()), IsLive);
-            var written = write.Apply(known, made, columns);
-            return (columns is null ? made : written.Newest!, CopyRecord.Encode(written));
-        }
-
-        var results = await copy.WriteAsync([new CopyWrite(place, kept =>
-        {
-            var row = CopyRecord.Read(kept).Merge(known);
-            made = write.Stamp(row, Stamp.At(clock.Next(Latest(row)), copy.Origin), IsLive);
-            var written = write.Apply(row, made, columns);
-            made = columns is null ? made : written.Newest!;
-            return CopyRecord.Encode(written);
-        })]).ConfigureAwait(false);
-        return (made!, results[0]);
-    }
-
-    private async ValueTask<(Gathering? Gathered, RowOutcome? Refusal)> GatherAsync(
-        Table table, byte[] place, int? asked, string term, RowTerms terms, CancellationToken cancellation)
-    {
-        CopyHolders all;
-        Gathering gathered;
-        int needed;
-        do
-        {
-            all = quorums.Holders;
-            if (asked > all.Nodes.Length)
+            if (!parts.Gossip.IsPast(gathered.Generation))
             {
-                return (null, new RowOutcome.BeyondCopies(term, all.Nodes.Length));
+                var row = kept.Span.SequenceEqual(gathered.Merged.Span) ? known : CopyRecord.Read(CopyRecord.Merge(kept, gathered.Merged));
+                stamped = write.Add(row, copy.Origin, parts.Gossip.Facts.Floor);
             }
 
-            needed = Math.Min(asked ?? all.Majority, term == "w" ? all.Majority : all.Nodes.Length);
-            gathered = await quorums.GatherAsync(all, place, needed, cancellation).ConfigureAwait(false);
-        }
-        while (quorums.Holders.Configuration != all.Configuration && !cancellation.IsCancellationRequested);
-
-        var answered = gathered.Answered;
-        return answered >= needed || (answered > 0 && IsSloppy(table, terms))
-            ? (gathered, null)
-            : (null, new RowOutcome.TooFewCopies(answered, needed, all.Nodes.Length));
+            return stamped.Refusal is null ? stamped.Record : kept;
+        })]).ConfigureAwait(false);
+        return stamped;
     }
 
-    /// <summary>Has what was found kept by those that lack it, before the answer if a later read must not show less.</summary>
-    private async ValueTask<RowOutcome?> RepairAsync(Table table, byte[] place, Gathering gathered, RowTerms terms, CancellationToken cancellation)
+    /// <summary>This node is about to lose its vote, so a write must not stay on its disk alone.</summary>
+    private async ValueTask<int> PassOnAsync(LocalCopy copy, CopyRequest request, CancellationToken cancellation)
     {
-        var all = gathered.Holders;
-        var (answered, having) = (gathered.Answered, gathered.HavingAll);
-        if (having == answered)
+        var (having, _) = await quorums.SpreadAsync(copy, request, new RowTerms(W: 2, Sloppy: true), read: null, cancellation).ConfigureAwait(false);
+        if (having < 2)
+        {
+            transition.Reset();
+        }
+
+        return Math.Max(having, 1);
+    }
+
+    /// <summary>Read repair: has what was found kept by those that lack it, before the answer if a later read must not show less.</summary>
+    private async ValueTask<RowOutcome?> RepairAsync(LocalCopy copy, byte[] place, Gathering gathered, CancellationToken cancellation)
+    {
+        if (gathered.HavingAll == gathered.Answered)
         {
             return null;
         }
 
-        measures.Read();
+        parts.Measures.ByReads.Add();
 #if CHAOS
         if (StateMachine.Mutant.Is(StateMachine.Mutant.ReadWithoutWriteBack))
         {
@@ -199,57 +143,22 @@ internal sealed class LeaderlessRows(Quorums quorums, OwnCopy own, CopyMeasures 
         }
 
 #endif
-        var needed = answered >= all.Majority ? all.Majority : 0;
-        var spreading = quorums.SpreadAsync(
-            all, place, gathered.Merged, at => gathered.HasAll(at) || (gathered.Records[at] is null && having >= needed), Math.Max(needed, 1), cancellation);
-        if (having >= needed)
-        {
-            return null;
-        }
-
-        having = await spreading.ConfigureAwait(false);
-        return having >= needed || IsSloppy(table, terms) ? null : new RowOutcome.TooFewCopies(having, needed, all.Nodes.Length);
+        var mustWait = gathered.Quorum.Needed >= gathered.Quorum.All.Majority;
+        var (having, quorum) = await quorums.SpreadAsync(
+            copy,
+            CopyRequest.Write(place, gathered.Merged, gathered.Generation),
+            new RowTerms(Sloppy: gathered.Quorum.IsSloppy),
+            gathered,
+            mustWait ? cancellation : new CancellationToken(canceled: true)).ConfigureAwait(false);
+        return mustWait ? TooFew(having, quorum) : null;
     }
 
     private RowOutcome Show(Table table, byte[] place, ReadOnlyMemory<byte> record)
     {
         var row = CopyRecord.Read(record);
-        var live = Live(row);
+        var live = ShownRow.Live(row, parts.Clock.Now);
         return live.Count == 0
             ? new RowOutcome.Absent()
             : new RowOutcome.Found(live[0], live, table.Definition.Conflicts.KeepsAll() ? ContextToken.Write(row.Seen, place) : "");
     }
-
-    /// <summary>The versions that are there, of equal ones the newest.</summary>
-    public List<ShownRow> Live(RowVersions row)
-    {
-        var live = new List<ShownRow>(row.Versions.Length);
-        foreach (var version in row.Versions)
-        {
-            if (IsLive(version) && Show(version) is var shown && !live.Exists(other => other.Value.Span.SequenceEqual(shown.Value.Span)))
-            {
-                live.Add(shown);
-            }
-        }
-
-        return live;
-    }
-
-    private bool IsLive(RowVersion version) => !version.IsDelete && !(Show(version).Expires <= clock.Now);
-
-    private static ShownRow Show(RowVersion version)
-    {
-        if (version.IsDelete)
-        {
-            return new ShownRow(version.Stamp.Time, 0, 0, default, null, version.Stamp.Origin);
-        }
-
-        var value = CopyValue.Read(version.Content);
-        var expires = value.TtlMs == 0 ? (long?)null : version.Stamp.Time + (1000 * value.TtlMs);
-        return new ShownRow(version.Stamp.Time, value.Created, value.Writes, value.Value, expires, version.Stamp.Origin);
-    }
-
-    private static bool IsSloppy(Table table, RowTerms terms) => terms.Sloppy ?? table.Definition.Leaderless!.Sloppy;
-
-    private static long Latest(RowVersions row) => row.Seen.Origins.IsEmpty ? 0 : row.Seen.Origins.Max(one => one.Number);
 }

@@ -24,6 +24,8 @@ internal sealed class LocalCopy : IAsyncDisposable
 
     private static readonly byte[] _originName = "origin"u8.ToArray();
     private static readonly byte[] _tablesName = "tables"u8.ToArray();
+    private static readonly byte[] _factsName = "facts"u8.ToArray();
+    private static readonly Task<ReadOnlyMemory<byte>[]> _nothing = Task.FromResult<ReadOnlyMemory<byte>[]>([]);
 
     private readonly SegmentedLog _log;
     private readonly CopyStore _store;
@@ -68,9 +70,12 @@ internal sealed class LocalCopy : IAsyncDisposable
             store = CopyStore.Open(
                 Path.Combine(folder, "rows"),
                 new RowStoreOptions { BlockCacheBytes = 64 << 20, WriteBufferBytes = 16 << 20, BackgroundJobs = 1 });
-            Replay(log, store);
+            Replay(folder, log, store);
             var copy = new LocalCopy(log, store, failed);
             copy.Begin();
+#if CHAOS
+            copy.Origin = StateMachine.Mutant.Is(StateMachine.Mutant.OriginOutlivesStore) ? CopyRecord.HashOf(System.Text.Encoding.UTF8.GetBytes(data)) : copy.Origin;
+#endif
             Volatile.Write(ref isOpen, true);
             copy._thread.Start();
             return copy;
@@ -92,33 +97,68 @@ internal sealed class LocalCopy : IAsyncDisposable
     /// <summary>The tables that it keeps.</summary>
     public CopiedTables Tables => _tables;
 
+    /// <summary>The note of <see cref="NoteAsync"/>; null for none.</summary>
+    public byte[]? Facts => _store.FindNote(_factsName);
+
     /// <summary>The record of a row; empty when nothing is known of it.</summary>
-    public ReadOnlyMemory<byte> Find(ReadOnlySpan<byte> place) => _store.Find(place);
+    public ReadOnlyMemory<byte> Find(byte[] place) => Guard(place, static (store, place) => store.Find(place));
 
     /// <inheritdoc cref="CopyStore.Read"/>
-    public IReadOnlyList<KeptRow> Read(ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, int most, long mostBytes, bool descending = false) =>
-        _store.Read(from, to, most, mostBytes, descending);
+    public IReadOnlyList<KeptRow> Read(byte[] from, byte[] to, int most, long mostBytes, bool descending = false) =>
+        Guard(from, (store, first) => store.Read(first, to, most, mostBytes, descending));
+
+    /// <summary>Changes a row, and tells whether that is on the disk.</summary>
+    public void Write(CopyWrite write, Action<bool> ended) => Enqueue(new CopyWrites([write], ended));
 
     /// <summary>Changes rows.</summary>
-    /// <returns>What their records have become, once that is on the disk.</returns>
-    /// <exception cref="ObjectDisposedException">The node stops; nothing was changed.</exception>
-    public Task<ReadOnlyMemory<byte>[]> WriteAsync(IReadOnlyList<CopyWrite> writes) => WriteAsync(new CopyWrites(writes));
+    /// <returns>Their new records, once those are on the disk.</returns>
+    /// <exception cref="ObjectDisposedException">The node stops.</exception>
+    public Task<ReadOnlyMemory<byte>[]> WriteAsync(IReadOnlyList<CopyWrite> writes) => writes.Count == 0 ? _nothing : EnqueueAsync(writes);
 
-    /// <summary>Changes which tables it keeps; all rows of a table that is taken away go with it.</summary>
-    /// <returns>Completes when that is on the disk.</returns>
-    /// <exception cref="ObjectDisposedException">The node stops; nothing was changed.</exception>
-    public Task ChangeAsync(Func<CopiedTables, CopiedTables> change) => WriteAsync(new CopyWrites([]) { Tables = change });
+    /// <summary>Completes when the changes that wait now are on the disk.</summary>
+    public Task DrainAsync() => EnqueueAsync([]);
 
-    private Task<ReadOnlyMemory<byte>[]> WriteAsync(CopyWrites waits)
+    /// <summary>Changes which tables it keeps, on the disk; all rows of a table that is taken away go with it.</summary>
+    public Task ChangeAsync(Func<CopiedTables, CopiedTables> change) => EnqueueAsync([], () => Store(change(_tables)));
+
+    /// <summary>Replaces <see cref="Facts"/>, on the disk.</summary>
+    public Task NoteAsync(Func<byte[]> facts) => EnqueueAsync([], () => Note(_factsName, facts()));
+
+    private T Guard<T>(byte[] place, Func<CopyStore, byte[], T> read)
+    {
+        try
+        {
+            return read(_store, place);
+        }
+        catch (StorageException failed)
+        {
+            _failed(failed);
+            throw;
+        }
+    }
+
+    private Task<ReadOnlyMemory<byte>[]> EnqueueAsync(IReadOnlyList<CopyWrite> writes, Action? alone = null)
+    {
+        var results = new ReadOnlyMemory<byte>[writes.Count];
+        var done = new TaskCompletionSource<ReadOnlyMemory<byte>[]>(TaskCreationOptions.RunContinuationsAsynchronously);
+        Enqueue(new CopyWrites(
+            writes, isWritten => _ = isWritten ? done.TrySetResult(results) : done.TrySetException(new ObjectDisposedException(nameof(LocalCopy))), results, alone));
+        return done.Task;
+    }
+
+    private void Enqueue(in CopyWrites waits)
     {
         lock (_gate)
         {
-            ObjectDisposedException.ThrowIf(_stopping, this);
-            _waiting.Enqueue(waits);
-            Monitor.Pulse(_gate);
+            if (!_stopping)
+            {
+                _waiting.Enqueue(waits);
+                Monitor.Pulse(_gate);
+                return;
+            }
         }
 
-        return waits.Task;
+        waits.Ended(false);
     }
 
     /// <summary>Finishes what waits, and closes the files.</summary>
@@ -136,12 +176,17 @@ internal sealed class LocalCopy : IAsyncDisposable
         _store.Dispose();
     }
 
-    private static void Replay(SegmentedLog log, CopyStore store)
+    private static void Replay(string folder, SegmentedLog log, CopyStore store)
     {
         const int most = 8 << 20;
+        if (store.Applied > log.LastIndex || store.Applied + 1 < log.FirstIndex)
+        {
+            throw new StorageException(folder, StorageFault.Corrupt, $"its rows stand at entry {store.Applied}, and its log has {log.FirstIndex} to {log.LastIndex}");
+        }
+
         while (store.Applied < log.LastIndex)
         {
-            foreach (var entry in log.Read(Math.Max(store.Applied + 1, log.FirstIndex), log.LastIndex, most))
+            foreach (var entry in log.Read(store.Applied + 1, log.LastIndex, most))
             {
                 store.Apply(entry.Index, entry.Payload.Span);
             }
@@ -154,13 +199,18 @@ internal sealed class LocalCopy : IAsyncDisposable
         _tables = CopiedTables.Read(_store.FindNote(_tablesName));
         if (_store.FindNote(_originName) is not { } origin)
         {
-            origin = BitConverter.GetBytes(LeaderlessRows.NewOrigin());
-            var entry = new CopyEntry();
-            entry.Add(CopyChange.Note, _originName, origin);
-            Store(entry);
+            origin = BitConverter.GetBytes(Random.Shared.NextInt64(1, long.MaxValue));
+            Note(_originName, origin);
         }
 
         Origin = BitConverter.ToUInt64(origin);
+    }
+
+    private void Note(byte[] name, byte[] fact)
+    {
+        var entry = new CopyEntry();
+        entry.Add(CopyChange.Note, name, fact);
+        Store(entry);
     }
 
     private void Run()
@@ -171,7 +221,6 @@ internal sealed class LocalCopy : IAsyncDisposable
             while (Take(taken))
             {
                 Write(taken);
-                taken.Clear();
                 CutWhenLong();
             }
         }
@@ -192,7 +241,7 @@ internal sealed class LocalCopy : IAsyncDisposable
                 _waiting.Clear();
             }
 
-            taken.ForEach(waits => waits.TrySetException(new ObjectDisposedException(nameof(LocalCopy))));
+            taken.ForEach(waits => waits.Ended(false));
             _stopped.TrySetResult();
         }
     }
@@ -220,13 +269,11 @@ internal sealed class LocalCopy : IAsyncDisposable
 
     private void Write(List<CopyWrites> taken)
     {
-        var begun = 0;
-        while (begun < taken.Count)
+        while (taken.Count > 0)
         {
-            var changed = new Dictionary<byte[], ReadOnlyMemory<byte>>(PlaceComparer.Instance);
-            var bytes = 0L;
-            var end = begun;
-            for (; end < taken.Count && bytes < MostPerEntry && taken[end].Tables is null; end++)
+            var changed = new Dictionary<byte[], ReadOnlyMemory<byte>>(taken.Count, PlaceComparer.Instance);
+            var end = 0;
+            for (var bytes = 0L; end < taken.Count && bytes < MostPerEntry && taken[end].Alone is null; end++)
             {
                 bytes += Decide(taken[end], changed);
             }
@@ -235,18 +282,17 @@ internal sealed class LocalCopy : IAsyncDisposable
             {
                 Store(changed);
             }
-
-            for (; begun < end; begun++)
+            else if (end == 0)
             {
-                taken[begun].TrySetResult(taken[begun].Results);
+                taken[end++].Alone!();
             }
 
-            if (begun < taken.Count && taken[begun].Tables is { } change)
+            for (var at = 0; at < end; at++)
             {
-                Store(change(_tables));
-                taken[begun].TrySetResult([]);
-                begun++;
+                taken[at].Ended(true);
             }
+
+            taken.RemoveRange(0, end);
         }
     }
 
@@ -279,13 +325,18 @@ internal sealed class LocalCopy : IAsyncDisposable
         for (var at = 0; at < waits.Writes.Count; at++)
         {
             var (place, change) = waits.Writes[at];
+            if (!_tables.Has(CopyKey.TableOf(place)))
+            {
+                continue;
+            }
+
             if (!changed.TryGetValue(place, out var kept))
             {
                 kept = _store.Find(place);
             }
 
             var next = change(kept);
-            waits.Results[at] = next;
+            waits.Results?[at] = next;
             if (!next.Equals(kept))
             {
                 changed[place] = next;

@@ -1,7 +1,7 @@
+using RaftCluster.Node.Api.Routing;
 using RaftCluster.Node.Backups;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
-using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Leaderless;
@@ -9,20 +9,20 @@ namespace RaftCluster.Node.Leaderless;
 /// <summary>This node's copy, opened when the first table needs one. Knows what the copy may have lost.</summary>
 /// <param name="data">The data folder.</param>
 /// <param name="holders">Who holds the copies.</param>
-/// <param name="store">The rows that define the tables.</param>
+/// <param name="definitions">The tables.</param>
 /// <param name="time">The clock.</param>
 /// <param name="logger">Where it says what was damaged.</param>
-internal sealed partial class OwnCopy(string data, ICopyHolders holders, IStateMachine store, TimeProvider time, ILogger logger) : IAsyncDisposable
+internal sealed partial class OwnCopy(string data, ICopyHolders holders, TableRouter definitions, TimeProvider time, ILogger logger) : IAsyncDisposable
 {
+    /// <summary>Begins the name of a file of rows for a backup. A crash may leave one behind.</summary>
+    public const string BackupPrefix = LocalCopy.FolderName + ".backup-";
+
     /// <summary>Says, in the folder, that its rows turned out damaged while they were in use: they may open without a complaint.</summary>
     private const string DamagedName = "damaged";
 
-    /// <summary>Says, beside the folder, that there was one: without it a lost folder would look like one that was never needed.</summary>
-    private const string MarkName = LocalCopy.FolderName + ".made";
-
+    private readonly BegunTables _begun = new(data);
     private readonly Lock _opening = new();
     private LocalCopy? _copy;
-    private long _lostUpTo;
     private bool _stopped;
 
     /// <summary>Whether it was opened, or would be there to open.</summary>
@@ -45,18 +45,10 @@ internal sealed partial class OwnCopy(string data, ICopyHolders holders, IStateM
             ObjectDisposedException.ThrowIf(_stopped, this);
             if (_copy is null)
             {
-                var mark = Path.Combine(data, MarkName);
-                if (!File.Exists(mark))
-                {
-                    DurableFile.Replace(mark, "leaderless\n"u8);
-                }
-                else if (!IsThere)
-                {
-                    _lostUpTo = store.Applied.Revision;
-                }
-
                 var copy = OpenFolder();
                 TakeRestored(copy);
+                _begun.Add(copy.Tables.States.Keys);
+                Array.ForEach(Directory.GetFiles(data, $"{BackupPrefix}*"), File.Delete);
                 _copy = copy;
             }
 
@@ -72,19 +64,8 @@ internal sealed partial class OwnCopy(string data, ICopyHolders holders, IStateM
         return copy.Tables.Has(table) ? new ValueTask<LocalCopy>(copy) : BeginAsync(copy, table);
     }
 
-    /// <summary>Whether the copy may answer reads of a table: it has all rows that it ever acknowledged.</summary>
-    public async ValueTask<LocalCopy?> OpenCompleteAsync(long table)
-    {
-        var copy = await OpenAsync(table).ConfigureAwait(false);
-#if CHAOS
-        if (Mutant.Is(Mutant.IncompleteCopyAnswers))
-        {
-            return copy;
-        }
-
-#endif
-        return copy.Tables.IsComplete(table) ? copy : null;
-    }
+    /// <summary>Notes the tables that an earlier disk of this node may have had. The node knows that only until it restarts.</summary>
+    public void NoteLosses() => _begun.Add(definitions.Leaderless.Select(table => table.Created).Where(table => table <= holders.LostUpTo));
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
@@ -112,9 +93,8 @@ internal sealed partial class OwnCopy(string data, ICopyHolders holders, IStateM
         }
         catch (StorageException damaged) when (damaged.Fault == StorageFault.Corrupt && holders.Holders.Nodes.Length > 1)
         {
-            var aside = $"{folder}.damaged-{time.GetUtcNow().ToUnixTimeSeconds()}";
+            var aside = $"{folder}.damaged-{time.GetUtcNow().ToUnixTimeMilliseconds()}";
             Directory.Move(folder, aside);
-            _lostUpTo = store.Applied.Revision;
             LogSetAside(logger, damaged.Message, aside);
             return LocalCopy.Open(data, Fail);
         }
@@ -131,7 +111,10 @@ internal sealed partial class OwnCopy(string data, ICopyHolders holders, IStateM
                 CopyDump.Take(rows, copy);
             }
 
+            // A table without rows is not in the file.
+            copy.ChangeAsync(kept => definitions.Leaderless.Aggregate(kept, (tables, table) => tables.With(table.Created, Standing.Complete))).GetAwaiter().GetResult();
             File.Delete(restored);
+            DurableFile.SyncFolder(data);
         }
     }
 
@@ -150,9 +133,10 @@ internal sealed partial class OwnCopy(string data, ICopyHolders holders, IStateM
 
     private async ValueTask<LocalCopy> BeginAsync(LocalCopy copy, long table)
     {
-        // A node without a vote is sent no writes, so it lacks them once it has one.
-        var isComplete = table > Math.Max(_lostUpTo, holders.LostUpTo) && holders.Holders.Own >= 0;
-        await copy.ChangeAsync(tables => tables.Has(table) ? tables : tables.With(table, isComplete)).ConfigureAwait(false);
+        await copy.ChangeAsync(tables => tables.Has(table) ? tables : tables.With(
+            table, table <= holders.LostUpTo || _begun.Has(table) ? Standing.Incomplete : holders.Holders.Own < 0 ? Standing.Newcomer : Standing.Complete))
+            .ConfigureAwait(false);
+        _begun.Add([table]);
         return copy;
     }
 }

@@ -1,162 +1,133 @@
-using System.Collections.Concurrent;
-using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.StateMachine.Copies;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>Asks copies for a row, and has them keep one: this node's own first, and others until enough have answered.</summary>
-/// <param name="holders">Who holds the copies.</param>
-/// <param name="own">This node's own.</param>
-/// <param name="missed">Told which node did not get which row.</param>
-/// <param name="time">The clock.</param>
-internal sealed class Quorums(ICopyHolders holders, OwnCopy own, Action<string, byte[]> missed, TimeProvider time)
+/// <summary>The two phases of a request: it asks copies for a row, and has copies keep one.</summary>
+internal sealed class Quorums(CopyParts parts, HandOff handOff)
 {
-    /// <summary>After so long the other copies are asked too.</summary>
-    private static readonly TimeSpan _hurry = TimeSpan.FromMilliseconds(10);
-
-    private readonly ConcurrentDictionary<(string, PeerChannel), HolderQueue> _queues = new();
-    private int _turn;
-
-    /// <summary>Who holds the copies.</summary>
-    public CopyHolders Holders => holders.Holders;
-
     /// <summary>Reads a row from copies.</summary>
-    /// <param name="all">Who holds the copies.</param>
+    /// <param name="copy">This node's own.</param>
     /// <param name="place">The row's place.</param>
-    /// <param name="needed">How many must answer.</param>
+    /// <param name="terms">How many must answer.</param>
+    /// <param name="isWrite">Whether a write asks for the newest stamp, for which a majority is always enough.</param>
     /// <param name="cancellation">Ends the wait.</param>
-    /// <returns>What those that answered know: fewer than needed when the others are out of reach.</returns>
-    public async ValueTask<Gathering> GatherAsync(CopyHolders all, byte[] place, int needed, CancellationToken cancellation)
+    /// <returns>The records of those that answered: fewer than needed when the others are out of reach.</returns>
+    public async ValueTask<Gathering> GatherAsync(LocalCopy copy, byte[] place, RowTerms terms, bool isWrite, CancellationToken cancellation)
     {
-        var round = new Round(all.Nodes.Length, needed);
-        var mine = ReadOnlyMemory<byte>.Empty;
-        if (all.Own >= 0)
+        while (true)
         {
-            var copy = await own.OpenCompleteAsync(CopyKey.TableOf(place)).ConfigureAwait(false);
-            mine = copy is null ? default : copy.Find(place);
-            round.Take(all.Own, copy is null ? null : CopyAnswer.Tell(mine));
-        }
+            var facts = parts.Gossip.Facts;
+            var all = facts.Holders;
+            var quorum = terms.QuorumOf(all, isWrite);
+            quorum = isWrite && quorum.Needed > all.Majority ? quorum with { Needed = all.Majority } : quorum;
+            // Below a majority a write is ordered by the clock anyway, so a copy that is being filled goes on taking writes.
+            var ownCounts = all.Own >= 0 && (quorum.Trusts(copy.Tables.StandingOf(CopyKey.TableOf(place))) || (isWrite && quorum.Needed < all.Majority));
+            var mine = copy.Find(place);
+            if (ownCounts && quorum.Needed == 1)
+            {
+                var records = new ReadOnlyMemory<byte>?[all.Nodes.Length];
+                records[all.Own] = mine;
+                return new Gathering(quorum, facts.Generation, records);
+            }
 
-        if (!round.IsEnough)
-        {
-            await AskAsync(all, round, new CopyRequest(CopyQuestion.Read, place, CopyRecord.HashOf(mine.Span), default), needed, cancellation)
-                .ConfigureAwait(false);
-        }
+            var round = new ReadRound(quorum, parts.Peers, CopyRequest.Read(place, mine), mine);
+            round.Start(ownCounts);
+            using (round.EndWith(cancellation))
+            {
+                await round.Task.ConfigureAwait(false);
+            }
 
-        return Gathering.Of(all, mine, round.Answers);
+            var gathered = new Gathering(quorum, facts.Generation, round.Records);
+            if (parts.Gossip.Holders.Configuration == all.Configuration && !parts.Gossip.IsPast(facts.Generation))
+            {
+                return gathered;
+            }
+        }
     }
 
-    /// <summary>Has copies keep a row.</summary>
-    /// <param name="all">Who holds the copies.</param>
-    /// <param name="place">The row's place.</param>
-    /// <param name="record">What they are to merge into theirs.</param>
-    /// <param name="has">Whether a copy has it already; null for none.</param>
-    /// <param name="needed">How many must have it on their disks.</param>
+    /// <summary>Has all copies keep a row, and waits for enough of them.</summary>
+    /// <param name="copy">This node's own.</param>
+    /// <param name="write">The record to merge.</param>
+    /// <param name="terms">How many must have it on their disks.</param>
+    /// <param name="read">The read that is repaired; null for a new version.</param>
     /// <param name="cancellation">Ends the wait, not the work.</param>
-    /// <returns>How many have it so far.</returns>
-    public async ValueTask<int> SpreadAsync(
-        CopyHolders all, byte[] place, ReadOnlyMemory<byte> record, Func<int, bool>? has, int needed, CancellationToken cancellation)
+    /// <returns>How many have it so far, and how many should.</returns>
+    public async ValueTask<(int Having, Quorum Quorum)> SpreadAsync(
+        LocalCopy copy, CopyRequest write, RowTerms terms, Gathering? read, CancellationToken cancellation)
     {
-        var round = new Round(all.Nodes.Length, needed, waitsForAll: true);
-        for (var at = 0; at < all.Nodes.Length; at++)
+        while (true)
         {
-            if (has?.Invoke(at) == true)
+            var quorum = terms.QuorumOf(parts.Gossip.Holders, isWrite: true);
+            var round = new WriteRound(quorum, write, parts, handOff, isMeasured: read is null);
+            Start(round, quorum, copy, write, read?.Quorum.All.Configuration == quorum.All.Configuration ? read : null);
+            using (round.EndWith(cancellation))
+            {
+                await round.Task.ConfigureAwait(false);
+            }
+
+            // Answers count only for the members by which they were asked. To merge the same once more changes nothing.
+            var having = round.Done;
+            if (parts.Gossip.Holders.Configuration == quorum.All.Configuration)
+            {
+                return (having, quorum);
+            }
+        }
+    }
+
+    private void Start(WriteRound round, Quorum quorum, LocalCopy copy, CopyRequest write, Gathering? read)
+    {
+        var all = quorum.All;
+        // The own copy first: a hint, or a node that refills its disk, must find the record here.
+        if (all.Own >= 0 && read?.HasAll(all.Own) == true)
+        {
+            round.Take(all.Own, CopyAnswer.Kept);
+        }
+        else if (all.Own >= 0)
+        {
+            var intake = parts.Admit(write);
+            copy.Write(intake.Write, isWritten => round.Take(all.Own, isWritten ? intake.Answer : null));
+        }
+
+        var urgent = quorum.Needed - (all.Own < 0 ? 0 : 1);
+        foreach (var at in parts.Peers.Order(all, PeerChannel.CopyWrites))
+        {
+            if (read?.HasAll(at) == true)
             {
                 round.Take(at, CopyAnswer.Kept);
             }
             else
             {
-                _ = at == all.Own ? KeepAsync(round, at, place, record) : SendAsync(round, all, at, place, record);
+                parts.Peers.To(all.Nodes[at], PeerChannel.CopyWrites).Ask(write, round, at, isUrgent: urgent-- > 0);
             }
         }
-
-        await WaitAsync(round.Over, cancellation).ConfigureAwait(false);
-        return round.Done;
     }
 
-    /// <summary>Asks another copy.</summary>
-    /// <returns>The answer; null when none came.</returns>
-    public Task<CopyAnswer?> AskAsync(string node, PeerChannel channel, in CopyRequest request) => QueueTo(node, channel).AskAsync(request);
-
-    private async Task AskAsync(CopyHolders all, Round round, CopyRequest request, int needed, CancellationToken cancellation)
+    /// <summary>Leaves a hint for each copy that fails. With w=1 it waits for the own disk, so that r=1 on this node shows the write.</summary>
+    private sealed class WriteRound(Quorum quorum, CopyRequest write, CopyParts parts, HandOff handOff, bool isMeasured)
+        : Round(quorum, quorum.Needed == 1 ? quorum.All.Own : -1)
     {
-        var order = Order(all);
-        var next = Math.Min(order.Length, needed - round.Done);
-        for (var at = 0; at < next; at++)
-        {
-            _ = AskAsync(all, round, request, order[at]);
-        }
+        private long _firstAt;
 
-        if (next < order.Length && !round.Over.IsCompleted)
+        public override void Take(int copy, CopyAnswer? answer)
         {
-            await Task.WhenAny(round.Over, Task.Delay(_hurry, time, cancellation)).ConfigureAwait(false);
-            for (; next < order.Length && !round.IsEnough; next++)
+            var isDone = answer is { IsDone: true };
+            if (isDone)
             {
-                _ = AskAsync(all, round, request, order[next]);
+                Interlocked.CompareExchange(ref _firstAt, parts.Time.GetTimestamp(), 0);
             }
-        }
-
-        await WaitAsync(round.Over, cancellation).ConfigureAwait(false);
-    }
-
-    private async Task AskAsync(CopyHolders all, Round round, CopyRequest request, int at) =>
-        round.Take(at, await QueueTo(all.Nodes[at], PeerChannel.CopyReads).AskAsync(request).ConfigureAwait(false));
-
-    private async Task KeepAsync(Round round, int at, byte[] place, ReadOnlyMemory<byte> record)
-    {
-        try
-        {
-            var copy = await own.OpenAsync(CopyKey.TableOf(place)).ConfigureAwait(false);
-            await copy.WriteAsync([new CopyWrite(place, kept => CopyRecord.Merge(kept, record))]).ConfigureAwait(false);
-            round.Take(at, CopyAnswer.Kept);
-        }
-        catch (ObjectDisposedException)
-        {
-            round.Take(at, null);
-        }
-    }
-
-    private async Task SendAsync(Round round, CopyHolders all, int at, byte[] place, ReadOnlyMemory<byte> record)
-    {
-        var answer = await AskAsync(all.Nodes[at], PeerChannel.CopyWrites, new CopyRequest(CopyQuestion.Write, place, 0, record)).ConfigureAwait(false);
-        if (answer is not { IsDone: true })
-        {
-            missed(all.Nodes[at], place);
+            else if (copy != Quorum.All.Own)
+            {
+                handOff.Miss(Quorum.All.Nodes[copy], write, isKeptHere: Quorum.All.Own >= 0);
 #if CHAOS
-            answer = StateMachine.Mutant.Is(StateMachine.Mutant.HintsCountAsDisks) ? CopyAnswer.Kept : answer;
+                isDone = StateMachine.Mutant.Is(StateMachine.Mutant.HintsCountAsDisks);
 #endif
-        }
-
-        round.Take(at, answer);
-    }
-
-    /// <summary>The other copies, those first that are likely to answer soon, in turns.</summary>
-    public int[] Order(CopyHolders all)
-    {
-        var first = (uint)Interlocked.Increment(ref _turn);
-        var order = new List<int>(all.Nodes.Length);
-        var late = new List<int>();
-        for (var step = 0; step < all.Nodes.Length; step++)
-        {
-            var at = (int)((first + step) % all.Nodes.Length);
-            if (at != all.Own)
-            {
-                (QueueTo(all.Nodes[at], PeerChannel.CopyReads).IsWell ? order : late).Add(at);
             }
-        }
 
-        return [.. order, .. late];
-    }
-
-    private HolderQueue QueueTo(string node, PeerChannel channel) => _queues.GetOrAdd(
-        (node, channel), static (to, self) => new HolderQueue(to.Item1, to.Item2, self.Holders, self.Time), (Holders: holders, Time: time));
-
-    private static async ValueTask WaitAsync(Task over, CancellationToken cancellation)
-    {
-        if (!over.IsCompleted)
-        {
-            await over.WaitAsync(cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (Count(copy, isDone) == Quorum.All.Nodes.Length && isMeasured)
+            {
+                parts.Measures.Spread?.Invoke(parts.Time.GetElapsedTime(_firstAt));
+            }
         }
     }
 }

@@ -15,135 +15,109 @@ internal sealed record RowPage(IReadOnlyList<(byte[] Key, ShownRow Row)> Rows, K
 /// Reads the rows of a leaderless table page by page. Each page is this copy's own, which as many others as asked for compare with theirs:
 /// only rows that differ travel. A list is no view of one moment.
 /// </summary>
-/// <param name="quorums">Asks the copies.</param>
-/// <param name="own">This node's own.</param>
-/// <param name="rows">Knows which versions are there.</param>
-internal sealed class RowPages(Quorums quorums, OwnCopy own, LeaderlessRows rows)
+internal sealed class RowPages(CopyParts parts)
 {
-    private const int RowsAtOnce = 1000;
-    private const long BytesAtOnce = 4 << 20;
+    /// <summary>After so long one more copy is asked.</summary>
+    private static readonly TimeSpan _late = TimeSpan.FromMilliseconds(50);
 
     /// <summary>Reads a page.</summary>
     /// <param name="table">The table.</param>
-    /// <param name="range">The keys that are left.</param>
+    /// <param name="keys">The keys that are left.</param>
     /// <param name="descending">Whether to begin at the end.</param>
     /// <param name="terms">How many copies must answer.</param>
     /// <param name="cancellation">Ends the wait.</param>
     /// <returns>The page; or why there is none.</returns>
     public async ValueTask<(RowPage? Page, RowOutcome? Refusal)> ReadAsync(
-        Table table, KeyRange range, bool descending, RowTerms terms, CancellationToken cancellation)
+        Table table, KeyRange keys, bool descending, RowTerms terms, CancellationToken cancellation)
     {
-        var all = quorums.Holders;
-        var needed = terms.R ?? table.Definition.Leaderless!.R ?? all.Majority;
-        if (needed > all.Nodes.Length)
+        var copy = await parts.Own.OpenAsync(table.Created).ConfigureAwait(false);
+        var range = new PlaceRange(
+            CopyKey.Of(table.Created, keys.Start.Span), keys.End.IsEmpty ? PlaceRange.Of(table.Created).To : CopyKey.Of(table.Created, keys.End.Span), descending);
+        while (true)
         {
-            return (null, new RowOutcome.BeyondCopies("r", all.Nodes.Length));
-        }
+            var all = parts.Gossip.Holders;
+            if (terms.Check(all) is { } beyond)
+            {
+                return (null, beyond);
+            }
 
-        var from = CopyKey.Of(table.Created, range.Start.Span);
-        var to = range.End.IsEmpty ? CopyKey.Of(table.Created + 1, []) : CopyKey.Of(table.Created, range.End.Span);
-        var copy = all.Own < 0 ? null : await own.OpenCompleteAsync(table.Created).ConfigureAwait(false);
-        var page = copy?.Read(from, to, RowsAtOnce, BytesAtOnce, descending) ?? [];
-        var (start, end) = (from, to);
-        if (page.Count > 0 && descending)
-        {
-            start = page.Count < RowsAtOnce && copy!.Read(from, page[^1].Place, 1, 1, descending).Count == 0 ? from : page[^1].Place;
+            var quorum = terms.In(table).QuorumOf(all, isWrite: false);
+            var ownCounts = all.Own >= 0 && quorum.Trusts(copy.Tables.StandingOf(table.Created));
+            var own = ownCounts ? CopyPage.Read(copy, range) : new CopyPage(range, []);
+            var pages = await GatherAsync(quorum, own, ownCounts ? [own] : [], cancellation).ConfigureAwait(false);
+            if (parts.Gossip.Holders.Configuration == all.Configuration)
+            {
+                return quorum.IsMetBy(pages.Count) ? (Show(keys, range, pages), null) : (null, new RowOutcome.TooFewCopies(pages.Count, quorum.Needed, all.Nodes.Length));
+            }
         }
-        else if (page.Count > 0)
-        {
-            byte[] after = [.. page[^1].Place, 0];
-            end = page.Count < RowsAtOnce && copy!.Read(after, to, 1, 1).Count == 0 ? to : after;
-        }
+    }
 
-        var merged = page.ToDictionary(row => row.Place, row => (ReadOnlyMemory<byte>)row.Record, PlaceComparer.Instance);
-        var answered = copy is null ? 0 : 1;
-        foreach (var at in quorums.Order(all))
+    private async Task<List<CopyPage>> GatherAsync(Quorum quorum, CopyPage own, List<CopyPage> pages, CancellationToken cancellation)
+    {
+        var others = new Queue<string>(parts.Peers.Order(quorum.All, PeerChannel.CopyReads).Select(at => quorum.All.Nodes[at]));
+        var asked = new List<(string Node, Task<CopyPage?> Page)>();
+        while (pages.Count < quorum.Needed && !cancellation.IsCancellationRequested)
         {
-            if (answered >= needed)
+            if (others.TryDequeue(out var node))
+            {
+                asked.Add((node, FetchAsync(quorum, node, own)));
+            }
+            else if (asked.TrueForAll(one => quorum.IsMetBy(pages.Count) && parts.Peers.To(one.Node, PeerChannel.CopyReads).IsDown))
             {
                 break;
             }
 
-            cancellation.ThrowIfCancellationRequested();
-            // Without a page of its own this node takes the first that another copy tells.
-            if (await MergeAsync(all.Nodes[at], start, end, page, merged, isFirst: answered == 0 && !descending).ConfigureAwait(false) is { } reached)
+            Task any = Task.WhenAny(asked.Select(one => one.Page));
+            await any.WaitAsync(_late, parts.Time, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            foreach (var ended in asked.FindAll(one => one.Page.IsCompleted))
             {
-                (end, answered) = (reached, answered + 1);
-            }
-        }
-
-        if (answered < needed && !(answered > 0 && (terms.Sloppy ?? table.Definition.Leaderless!.Sloppy)))
-        {
-            return (null, new RowOutcome.TooFewCopies(answered, needed, all.Nodes.Length));
-        }
-
-        var isEnd = descending ? start.AsSpan().SequenceEqual(from) : end.AsSpan().SequenceEqual(to);
-        var rest = descending ? range with { End = start.AsMemory(CopyKey.TableLength) } : range with { Start = end.AsMemory(CopyKey.TableLength) };
-        return (new RowPage(Show(merged, descending), isEnd ? null : rest), null);
-    }
-
-    /// <summary>Brings what another copy has between two places into a page.</summary>
-    /// <returns>Up to where it did; null when it does not answer.</returns>
-    private async Task<byte[]?> MergeAsync(
-        string node, byte[] from, byte[] to, IReadOnlyList<KeptRow> page, Dictionary<byte[], ReadOnlyMemory<byte>> merged, bool isFirst)
-    {
-        var hash = Comparison.HashOf(page);
-        while (true)
-        {
-            var answer = await AskAsync(node, new CopyRequest(CopyQuestion.Compare, from, hash, to)).ConfigureAwait(false);
-            if (answer is not { IsDone: true } told)
-            {
-                return null;
-            }
-
-            if (told.Reply == CopyReply.Same)
-            {
-                return to;
-            }
-
-            var theirs = CopySums.Read(told.Record, out var isWhole);
-            var asked = theirs.Where(sum => CopyRecord.HashOf(merged.GetValueOrDefault(sum.Place).Span) != sum.Hash).ToArray();
-            var records = await Task.WhenAll(Array.ConvertAll(asked, sum => AskAsync(node, new CopyRequest(CopyQuestion.Read, sum.Place, 0, default))))
-                .ConfigureAwait(false);
-            for (var at = 0; at < asked.Length; at++)
-            {
-                if (records[at] is not { IsDone: true } record)
+                asked.Remove(ended);
+                if (await ended.Page.ConfigureAwait(false) is { } page)
                 {
-                    return null;
+                    pages.Add(page);
                 }
-
-                merged[asked[at].Place] = CopyRecord.Merge(merged.GetValueOrDefault(asked[at].Place), record.Record);
             }
-
-            byte[] next = isWhole ? to : [.. theirs[^1].Place, 0];
-            if (isWhole || isFirst)
-            {
-                return next;
-            }
-
-            // What follows is compared without a hash, which was over all of the page.
-            (from, hash) = (next, ulong.MaxValue);
         }
+
+        return pages;
     }
 
-    private Task<CopyAnswer?> AskAsync(string node, in CopyRequest request) => quorums.AskAsync(node, PeerChannel.CopyReads, request);
-
-    private List<(byte[] Key, ShownRow Row)> Show(Dictionary<byte[], ReadOnlyMemory<byte>> merged, bool descending)
+    /// <summary>The records of another copy that differ from a page's, as far as one answer goes; null when it does not answer.</summary>
+    private async Task<CopyPage?> FetchAsync(Quorum quorum, string node, CopyPage own)
     {
-        var shown = new List<(byte[], ShownRow)>(merged.Count);
-        foreach (var (place, record) in merged.OrderBy(row => row.Key, PlaceComparer.Instance))
+        if (await parts.Peers.AskAsync(node, own.Compare(), PeerChannel.CopyReads).ConfigureAwait(false) is not { IsDone: true } answer || !quorum.Trusts(answer.Standing))
         {
-            if (rows.Live(CopyRecord.Read(record)) is [var row, ..])
+            return null;
+        }
+
+        var (covered, differing, _) = own.Against(answer);
+        var records = await parts.Peers.AskAllAsync(node, differing.Select(place => CopyRequest.Read(place, default)), CancellationToken.None, PeerChannel.CopyReads)
+            .ConfigureAwait(false);
+        return records is null ? null : covered with { Rows = [.. differing.Select((place, at) => new KeptRow(place, records[at].Record.ToArray()))] };
+    }
+
+    private RowPage Show(KeyRange keys, PlaceRange range, List<CopyPage> pages)
+    {
+        // Only what every answer covers.
+        var covered = range.Descending
+            ? pages.MaxBy(page => page.Range.From, PlaceComparer.Instance)!.Range
+            : pages.MinBy(page => page.Range.To, PlaceComparer.Instance)!.Range;
+        var merged = new SortedDictionary<byte[], ReadOnlyMemory<byte>>(PlaceComparer.Instance);
+        foreach (var (place, record) in pages.SelectMany(page => page.Rows).Where(row => covered.Has(row.Place)))
+        {
+            merged[place] = CopyRecord.Merge(merged.GetValueOrDefault(place), record);
+        }
+
+        var (shown, now) = (new List<(byte[], ShownRow)>(merged.Count), parts.Clock.Now);
+        foreach (var (place, record) in range.Descending ? merged.Reverse() : merged)
+        {
+            if (ShownRow.Live(CopyRecord.Read(record), now) is [var row, ..])
             {
                 shown.Add((place[CopyKey.TableLength..], row));
             }
         }
 
-        if (descending)
-        {
-            shown.Reverse();
-        }
-
-        return shown;
+        var rest = range.Descending ? keys with { End = covered.From.AsMemory(CopyKey.TableLength) } : keys with { Start = covered.To.AsMemory(CopyKey.TableLength) };
+        return new RowPage(shown, range.Behind(covered).IsEmpty ? null : rest);
     }
 }

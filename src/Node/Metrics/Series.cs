@@ -104,8 +104,13 @@ internal static class Series
     // Tables without a leader.
     public static readonly SeriesDefinition LeaderlessTables = Gauge("raftcluster_leaderless_tables", "Tables without a leader.");
     public static readonly SeriesDefinition LeaderlessIncomplete = Gauge("raftcluster_leaderless_incomplete_tables", "Tables without a leader whose copy here lacks rows that it acknowledged: the others are filling it, and it answers no reads.");
-    public static readonly SeriesDefinition LeaderlessWaiting = Gauge("raftcluster_leaderless_waiting_rows", "Rows that the node keeps for other copies which did not answer.");
+    public static readonly SeriesDefinition LeaderlessWaiting = Gauge("raftcluster_leaderless_waiting_rows", "Hints: rows that the node has yet to bring to a copy which did not answer.", Members, "peer");
     public static readonly SeriesDefinition LeaderlessRepairs = Counter("raftcluster_leaderless_repairs_total", "Rows of tables without a leader that were brought to copies which lacked them, by what found them.", 3, "cause");
+    public static readonly SeriesDefinition LeaderlessRequests = Counter("raftcluster_leaderless_requests_total", "Requests for a row of a table without a leader: done, sloppy (on fewer disks than w), too-few-copies, unknown or refused.", 5, "result");
+    public static readonly SeriesDefinition LeaderlessSpread = Histogram("raftcluster_leaderless_spread_seconds", "From a write's first disk to its last, for writes that every copy took: so long a read with r=1 may be stale.", _disk);
+    public static readonly SeriesDefinition LeaderlessCompared = Gauge("raftcluster_leaderless_comparison_age_seconds", "Time since the node last compared its copies with another voter's to the end, or since it began to try.", Members, "peer");
+    public static readonly SeriesDefinition LeaderlessTombstones = Gauge("raftcluster_leaderless_tombstones", "Deleted and expired rows that the last sweep left in the node's copy.");
+    public static readonly SeriesDefinition LeaderlessForgotten = Counter("raftcluster_leaderless_forgotten_total", "Deleted and expired rows that the node's copy forgot after every member had them.");
 
     // Clusters that share tables, and conflicts.
     public static readonly SeriesDefinition SiteLag = Gauge("raftcluster_site_lag_seconds", "For how long something of another site has been missing here; leader only.", Sites, "site");

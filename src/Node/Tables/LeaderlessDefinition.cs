@@ -13,7 +13,7 @@ namespace RaftCluster.Node.Tables;
 /// </summary>
 internal static class LeaderlessDefinition
 {
-    private static readonly string[] _members = ["w", "r", "sloppy"];
+    private static readonly string[] _members = ["n", "w", "r", "sloppy"];
 
     /// <summary>Reads what a caller sent as <c>leaderless</c>.</summary>
     public static Fault? Read(JsonElement json, out LeaderlessTerms? terms)
@@ -24,7 +24,7 @@ internal static class LeaderlessDefinition
             return new Fault("", "is a JSON object: {} for majorities, or {\"w\":1,\"r\":1,\"sloppy\":true}");
         }
 
-        int? w = null, r = null;
+        int? n = null, w = null, r = null;
         var sloppy = false;
         foreach (var member in json.EnumerateObject())
         {
@@ -34,7 +34,7 @@ internal static class LeaderlessDefinition
                 "r" => ReadCount(member.Value, out r),
                 "sloppy" when member.Value.ValueKind is JsonValueKind.True or JsonValueKind.False => null,
                 "sloppy" => new Fault("", "is true or false"),
-                "n" => new Fault("", "can't be stated: every voter has a copy", FaultKind.NotSupported),
+                "n" => member.Value.ValueKind == JsonValueKind.String && member.Value.ValueEquals("all") ? null : ReadCount(member.Value, out n),
                 _ => new Fault("", $"is no part of leaderless{NearestName.Hint(member.Name, _members)}"),
             };
             if (fault is not null)
@@ -45,7 +45,7 @@ internal static class LeaderlessDefinition
             sloppy |= member.Name == "sloppy" && member.Value.GetBoolean();
         }
 
-        terms = new LeaderlessTerms(w, r, sloppy);
+        terms = new LeaderlessTerms(w, r, sloppy, n);
         return null;
     }
 
@@ -75,6 +75,13 @@ internal static class LeaderlessDefinition
             "key", "can't be revision in a table without a leader, which has no order of writes: leave it out, and POST makes a UUID")
         : definition.MaxRows is not null ? new Fault("maxRows", "can't be held to in a table without a leader: no node knows all writes")
         : definition.MaxBytes is not null ? new Fault("maxBytes", "can't be held to in a table without a leader: no node knows all writes")
+        : null;
+
+    /// <summary>Refuses numbers that a cluster with so many voters does not have. A table keeps those that it had before the cluster shrank.</summary>
+    public static Fault? CheckCopies(LeaderlessTerms? before, LeaderlessTerms? wanted, int voters) =>
+        wanted?.N is { } n && n != voters ? new Fault("leaderless.n", $"is {voters}, for every voter has a copy: leave it out, and choose with w and r how many a request waits for")
+        : wanted?.W > voters && wanted.W != before?.W ? new Fault("leaderless.w", $"is at most {voters}, the number of voters")
+        : wanted?.R > voters && wanted.R != before?.R ? new Fault("leaderless.r", $"is at most {voters}, the number of voters")
         : null;
 
     /// <summary>Why one definition can't replace another; null when it can, as far as this part goes.</summary>
@@ -143,6 +150,6 @@ internal static class LeaderlessDefinition
     private static Fault? ReadCount(JsonElement json, out int? count)
     {
         count = json.ValueKind == JsonValueKind.Number && json.TryGetInt32(out var read) && read >= 1 ? read : null;
-        return count is null ? new Fault("", "is a number of copies, from 1 on") : null;
+        return count is null ? new Fault("", "is a number of copies, from 1 on; without it n is all voters, and w and r are majorities") : null;
     }
 }

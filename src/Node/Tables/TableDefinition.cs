@@ -18,7 +18,8 @@ internal enum TableKey
 /// <param name="W">How many disks must have a write; null for a majority.</param>
 /// <param name="R">How many copies must answer a read; null for a majority.</param>
 /// <param name="Sloppy">Whether fewer are enough when the others are out of reach.</param>
-internal sealed record LeaderlessTerms(int? W = null, int? R = null, bool Sloppy = false);
+/// <param name="N">How many copies its writer counts on. It is checked and not stored: every voter has one.</param>
+internal sealed record LeaderlessTerms(int? W = null, int? R = null, bool Sloppy = false, int? N = null);
 
 /// <summary>What the rows of a table are.</summary>
 /// <param name="Columns">The columns, in the order rows show them; default for a table whose rows are any JSON objects.</param>

@@ -20,6 +20,16 @@ namespace RaftCluster.StateMachine.Copies;
 /// </summary>
 public static class CopyRecord
 {
+    /// <summary>The most bytes to which a write may bring a record. Several such records that are merged still fit a frame.</summary>
+    public const int MostBytes = 10 << 20;
+
+    /// <summary>The most columns to which a write may bring a merged row, removed ones included.</summary>
+    public const int MostColumns = 1000;
+
+    /// <summary>The longest name of such a column, in characters.</summary>
+    public const int LongestName = 1000;
+
+    private const int MostOrigins = 200;
     private const byte Format = 1;
     private const byte One = 1;
     private const byte Several = 2;
@@ -71,6 +81,16 @@ public static class CopyRecord
 
         return writer.End();
     }
+
+    /// <summary>Writes a row that a write has changed.</summary>
+    /// <returns>Null when it has grown beyond a limit. Merges between copies are never refused, so the format has room for much more.</returns>
+    public static byte[]? EncodeWithinLimits(RowVersions row, RowVersions before) =>
+        row.Seen.Origins.Length <= Math.Max(MostOrigins, Math.Min(before.Seen.Origins.Length + 1, 2 * MostOrigins))
+        && (row.Merged is not { Columns: var columns }
+            || (columns.Count <= Math.Max(MostColumns, before.Merged?.Columns.Count ?? 0) && columns.Keys.All(name => name.Length <= LongestName)))
+        && Encode(row) is var record && (record.Length <= MostBytes || record.Length <= Encode(before).Length)
+            ? record
+            : null;
 
     /// <summary>Reads a record of either kind.</summary>
     /// <param name="record">The record; the contents are slices of it. Empty for a row of which nothing is known.</param>
@@ -127,10 +147,17 @@ public static class CopyRecord
             return mine;
         }
 
-        var (left, right) = (Read(mine), Read(other));
         if (mine.Span[1] == One && other.Span[1] == One)
         {
-            return left.Newest >= right.Newest ? mine : other;
+            return ReadVersion(mine[HeadLength..]) >= ReadVersion(other[HeadLength..]) ? mine : other;
+        }
+
+        var (left, right) = (Read(mine), Read(other));
+        if (left.Merged is { } one && right.Merged is { } two && (one.Seen.Covers(two.Seen), two.Seen.Covers(one.Seen)) is var (isAhead, isBehind)
+            && (isAhead != isBehind || (isAhead && one.Columns.IsEmpty != two.Columns.IsEmpty)))
+        {
+            // A record that has seen all of the other takes nothing from it: it may have shed a tombstone's columns.
+            return isAhead && (!isBehind || one.Columns.IsEmpty) ? mine : other;
         }
 
         var merged = Encode(left.Merge(right));

@@ -10,22 +10,25 @@ namespace RaftCluster.StateMachine.Copies;
 /// </summary>
 /// <param name="Created">The time of the write that made the row.</param>
 /// <param name="Writes">How often the row was written since, as far as its last writer knew.</param>
-/// <param name="TtlMs">How long after its stamp it is gone; 0 for never.</param>
+/// <param name="TtlMs">How long after its stamp it is gone; 0 for never. It is below 0 where a wrong clock has pushed the stamp far ahead.</param>
 /// <param name="Value">The row as JSON.</param>
 public readonly record struct CopyValue(long Created, uint Writes, long TtlMs, ReadOnlyMemory<byte> Value)
 {
     private const byte Expires = 1;
     private const int HeadLength = 1 + 8 + 4;
 
+    /// <summary>When a version with this content and a time is gone, in microseconds since 1970; null for never.</summary>
+    public long? ExpiryOf(long time) => TtlMs == 0 ? null : time + (1000 * TtlMs);
+
     /// <summary>Writes the content.</summary>
     public byte[] Encode()
     {
-        var content = GC.AllocateUninitializedArray<byte>(HeadLength + (TtlMs > 0 ? 8 : 0) + Value.Length);
+        var content = GC.AllocateUninitializedArray<byte>(HeadLength + (TtlMs != 0 ? 8 : 0) + Value.Length);
         var writer = new SpanWriter(content);
-        writer.U8(TtlMs > 0 ? Expires : (byte)0);
+        writer.U8(TtlMs != 0 ? Expires : (byte)0);
         writer.I64(Created);
         writer.U32(Writes);
-        if (TtlMs > 0)
+        if (TtlMs != 0)
         {
             writer.I64(TtlMs);
         }

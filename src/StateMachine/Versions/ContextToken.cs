@@ -66,14 +66,15 @@ public static class ContextToken
             return null;
         }
 
-        var origins = new (ulong, long)[count];
+        var origins = new (ulong Origin, long Number)[count];
         for (var at = 0; at < count; at++)
         {
             var origin = bytes[(HeadLength + (OriginLength * at))..];
             origins[at] = (BinaryPrimitives.ReadUInt64LittleEndian(origin), BinaryPrimitives.ReadInt64LittleEndian(origin[8..]));
         }
 
-        return Seen.Of(origins);
+        // Anybody can compute the check.
+        return origins.All(one => one.Number > 0) && origins.DistinctBy(one => one.Origin).Count() == count ? Seen.Of(origins) : null;
     }
 
     private static uint CheckOf(ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> place) =>

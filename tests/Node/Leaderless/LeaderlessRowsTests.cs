@@ -1,5 +1,8 @@
 using System.Text;
+using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Leaderless;
+using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Tests.Node.Leaderless;
 
@@ -88,6 +91,7 @@ public sealed class LeaderlessRowsTests
         await copies[2].LoseDiskAsync();
         copies[1].IsAway = copies[3].IsAway = true;
         copies[2].Begin();
+        Assert.IsType<RowOutcome.Written>(await copies[2].PutAsync("new", "1", One));
         Assert.Equal(new RowOutcome.TooFewCopies(0, 1, 3), await copies[2].GetAsync("7", One));
         copies[1].IsAway = false;
         Assert.Equal(new RowOutcome.TooFewCopies(1, 2, 3), await copies[1].GetAsync("7"));
@@ -164,10 +168,95 @@ public sealed class LeaderlessRowsTests
         copies[2].IsAway = true;
         await copies[1].PutAsync("41", "1", One);
         await copies[2].PutAsync("42", "2", One);
+        await Assert.ThrowsAsync<IOException>(() => copies[1].Node.GatherAsync(isLocal: false, TestContext.Current.CancellationToken));
         copies[2].IsAway = false;
         await restored[1].PutAsync("43", "3");
-        await restored[1].RestoreAsync((await copies[1].Node.GatherAsync(TestContext.Current.CancellationToken))!);
+        await restored[1].RestoreAsync((await copies[1].Node.GatherAsync(isLocal: false, TestContext.Current.CancellationToken))!);
         Assert.Equal(["1", "2", null], [await restored[1].ValueAsync("41"), await restored[1].ValueAsync("42"), await restored[1].ValueAsync("43")]);
+    }
+
+    [Fact]
+    public async Task Requests_do_not_wait_for_a_silent_copy()
+    {
+        await using var copies = TestCopies.Start(3);
+        var silence = new TaskCompletionSource();
+        copies[2].Arriving = (_, _) => silence.Task;
+        Assert.Equal(new CopyCount(2, 3), Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("42", "1")).Copies);
+        Assert.Equal("1", await copies[1].ValueAsync("42"));
+        silence.SetException(new PeerUnavailableException("lost"));
+    }
+
+    [Fact]
+    public async Task A_delete_with_w_1_removes_a_row_that_its_node_has_not_heard_of()
+    {
+        await using var copies = TestCopies.Start(3);
+        copies[3].IsAway = true;
+        await copies[1].PutAsync("42", "1");
+        copies[3].Time.Ahead = TimeSpan.FromSeconds(1);
+        Assert.IsType<RowOutcome.Absent>(await copies[3].DeleteAsync("42", One));
+        copies[3].IsAway = false;
+        Assert.Null(await copies[1].ValueAsync("42", new RowTerms(R: RowTerms.All)));
+    }
+
+    [Fact]
+    public async Task A_clock_that_was_far_ahead_neither_wins_nor_delays_expiry()
+    {
+        await using var copies = TestCopies.Start(3);
+        copies[1].Time.Ahead = TimeSpan.FromDays(300);
+        var ahead = Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("42", "1")).Row.Revision;
+        copies[1].Time.Ahead = TimeSpan.Zero;
+        Assert.True(Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("other", "1")).Row.Revision < ahead);
+
+        await copies[2].PutAsync("42", "2", ttlMs: 3_600_000);
+        Assert.Equal("2", await copies[3].ValueAsync("42"));
+        copies[3].Time.Ahead = TimeSpan.FromHours(2);
+        Assert.Null(await copies[3].ValueAsync("42"));
+    }
+
+    [Fact]
+    public async Task A_context_from_the_future_is_refused()
+    {
+        await using var copies = TestCopies.Start(1, Recording);
+        var context = ContextToken.Write(Seen.Of([(7, long.MaxValue)]), CopyKey.Of(copies[1].Table.Created, "42"u8));
+        Assert.IsType<RowOutcome.WrongContext>(await copies[1].PutAsync("42", "1", context: context));
+    }
+
+    [Fact]
+    public async Task Equal_and_expired_versions_do_not_pile_up()
+    {
+        await using var copies = TestCopies.Start(1, Recording);
+        for (var beat = 0; beat < LeaderlessRows.MostVersions; beat++)
+        {
+            copies[1].Time.Ahead += TimeSpan.FromHours(1);
+            Assert.NotNull(Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("same", "1")).Context);
+            Assert.NotNull(Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("short", $"{beat}", ttlMs: 1000)).Context);
+            Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("many", $"{beat}"));
+        }
+
+        Assert.IsType<RowOutcome.TooManyVersions>(await copies[1].PutAsync("many", "-1"));
+    }
+
+    [Fact]
+    public async Task A_merged_row_with_too_many_columns_is_refused()
+    {
+        await using var copies = TestCopies.Start(1, """{"key":"given","leaderless":{},"conflicts":"merge"}""");
+        var columns = string.Join(',', Enumerable.Range(0, CopyRecord.MostColumns + 1).Select(at => $"\"c{at}\":1"));
+        Assert.IsType<RowOutcome.TooLarge>(await copies[1].PutAsync("42", $"{{{columns}}}"));
+        Assert.IsType<RowOutcome.TooLarge>(await copies[1].PutAsync("42", $"{{\"{new string('c', 70_000)}\":1}}"));
+    }
+
+    [Fact]
+    public async Task A_low_disk_takes_deletes_and_gets_other_writes_later()
+    {
+        await using var copies = TestCopies.Start(3);
+        var all = new RowTerms(W: RowTerms.All);
+        await copies[1].PutAsync("old", "1", all);
+        copies[3].IsDiskLow = true;
+        Assert.IsType<RowOutcome.DiskLow>(await copies[3].PutAsync("42", "1"));
+        Assert.Equal(new RowOutcome.Unconfirmed(2, 3, 3), await copies[1].PutAsync("42", "1", all));
+        Assert.IsType<RowOutcome.Removed>(await copies[3].DeleteAsync("old", all));
+        copies[3].IsDiskLow = false;
+        await copies[3].HasAsync("42", "1");
     }
 
     [Fact]

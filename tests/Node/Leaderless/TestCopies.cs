@@ -43,6 +43,37 @@ internal sealed class TestCopies : IAsyncDisposable
     /// <summary>Defines the table, as if all nodes had applied that.</summary>
     public void Define(string definition) => _nodes.ForEach(node => node.Define(definition));
 
+    /// <summary>Commits a configuration with some voters, in the logs of some nodes or else of all. The other nodes are learners.</summary>
+    public void SetVoters(int[] voters, params int[] told)
+    {
+        var index = _nodes.Max(node => node.Holders.Configuration) + 1;
+        foreach (var node in Enumerable.Range(1, _nodes.Count).Where(node => told.Length == 0 || told.Contains(node)))
+        {
+            this[node].Holders = new CopyHolders(index, [.. voters.Select(voter => $"n{voter}")], Array.IndexOf(voters, node))
+            {
+                Learners = [.. Enumerable.Range(1, _nodes.Count).Except(voters).Select(learner => $"n{learner}")],
+            };
+        }
+    }
+
+    /// <summary>Has each node sweep its tombstones some times.</summary>
+    public async Task SweepAsync(int times)
+    {
+        foreach (var node in Enumerable.Repeat(_nodes, times).SelectMany(nodes => nodes))
+        {
+            await node.Node.Sweep.RunAsync(TestContext.Current.CancellationToken);
+        }
+    }
+
+    /// <summary>Sweeps until no voter has a tombstone: a comparison may bring one back.</summary>
+    public async Task ForgetAsync()
+    {
+        while ((await this[1].StatesAsync()).Any(state => state!.Deleted > 0))
+        {
+            await SweepAsync(1);
+        }
+    }
+
     /// <summary>Drops the table.</summary>
     public void Drop() => _nodes.ForEach(node => node.Store.Do(new Operation.Delete(SystemTables.Tables, "carts"u8.ToArray())));
 
@@ -78,7 +109,14 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
 
     public RowStore Store { get; }
 
-    public CopyHolders Holders { get; }
+    public CopyHolders Holders { get; set; }
+
+    public ShiftedTime Time { get; } = new();
+
+    public bool IsDiskLow { get; set; }
+
+    /// <summary>Sees each frame for it first, and may delay or lose it.</summary>
+    public Func<PeerChannel, byte[], Task>? Arriving { get; set; }
 
     public long LostUpTo { get; set; }
 
@@ -99,6 +137,8 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
     public async ValueTask<TReply> AskCopyAsync<TReply>(
         PeerChannel channel, ReadOnlyMemory<byte> frame, Func<ReadOnlyMemory<byte>, TReply> read, TimeSpan limit, CancellationToken token)
     {
+        await Task.Yield();
+        await (Arriving?.Invoke(channel, frame[Frame.HeadLength..].ToArray()) ?? Task.CompletedTask);
         var answer = _duties is { } duties && !IsAway
             ? await duties.AnswerAsync(channel, frame[Frame.HeadLength..].ToArray(), token)
             : throw new PeerUnavailableException("it is away");
@@ -108,7 +148,7 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
     public void Define(string definition) => Store.Do(
         new Operation.Put(SystemTables.Tables, "carts"u8.ToArray(), Encoding.UTF8.GetBytes(definition), SystemTables.ContentType));
 
-    public void Begin() => _node = new LeaderlessNode(_data, this, Store, TimeProvider.System, NullLogger.Instance);
+    public void Begin() => _node = new LeaderlessNode(new LeaderlessOptions(_name, _data) { IsDiskLow = () => IsDiskLow }, this, Store, Time, NullLogger.Instance);
 
     public async Task StopAsync()
     {
@@ -119,11 +159,11 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
         }
     }
 
-    /// <summary>Stops it, and removes all that its copy has.</summary>
-    public async Task LoseDiskAsync()
+    /// <summary>Stops it, and removes its copy, or a folder of it.</summary>
+    public async Task LoseDiskAsync(string part = "")
     {
         await StopAsync();
-        Directory.Delete(Path.Combine(_data, "leaderless"), recursive: true);
+        Directory.Delete(Path.Combine(_data, "leaderless", part), recursive: true);
     }
 
     /// <summary>Starts it anew in a folder that was made of a backup with some rows.</summary>
@@ -161,11 +201,33 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
         }
     }
 
-    private Table Table => Node.Tables.FindLeaderless("carts") ?? throw new InvalidOperationException("the table is not defined");
+    public async Task<CopyState?[]> StatesAsync() => [.. (await Node.Survey.AskAsync(Table, Cancellation)).Select(copy => copy.State)];
+
+    /// <summary>Has it take no part in comparisons and hand-offs that others begin.</summary>
+    public void RefuseRepairs() => Arriving = (channel, _) => channel == PeerChannel.CopyComparisons ? throw new PeerUnavailableException("lost") : Task.CompletedTask;
+
+    /// <summary>Waits, as the leader, until a node may gain or lose its vote.</summary>
+    public async Task PrepareAsync(string node, bool isAlive = true)
+    {
+        while (await Node.PrepareVoteChangeAsync(node, isAlive, Cancellation) is not null)
+        {
+            Cancellation.ThrowIfCancellationRequested();
+        }
+    }
+
+    public Table Table => Node.Tables.FindLeaderless("carts") ?? throw new InvalidOperationException("the table is not defined");
 
     public async ValueTask DisposeAsync()
     {
         await StopAsync();
         Store.Dispose();
     }
+}
+
+/// <summary>The machine's clocks, with a time of day that a test can move.</summary>
+internal sealed class ShiftedTime : TimeProvider
+{
+    public TimeSpan Ahead { get; set; }
+
+    public override DateTimeOffset GetUtcNow() => base.GetUtcNow() + Ahead;
 }

@@ -2,7 +2,6 @@ using System.Buffers;
 using System.Globalization;
 using RaftCluster.Node.Leaderless;
 using RaftCluster.Node.Tables;
-using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Http.Leaderless;
 
@@ -16,7 +15,7 @@ internal static class CopiedRow
         var all = false;
         var problem = Routes.ReadKey(call, out var key)
             ?? (call.Query.Take("rev") is null ? null : NoHistory())
-            ?? CopyTerms.OfRead(call.Terms, out terms)
+            ?? CopyTerms.OfRead(call, table, out terms)
             ?? call.Query.TakeSwitch("conflicts", out all)
             ?? call.Query.RefuseRest("conflicts");
         if (problem is not null)
@@ -34,7 +33,7 @@ internal static class CopiedRow
 
     /// <summary>What a request for an earlier revision is refused with.</summary>
     public static Problem NoHistory() =>
-        Problem.Malformed("rev", "rev is of tables with a leader: this one has no history, and keeps the newest version alone");
+        Problem.Malformed("rev", "rev is of tables with a leader: this one has no history, and keeps the newest version alone; leave rev out, or use a table with a leader");
 
     /// <summary>Writes a row: the body is its value.</summary>
     public static ValueTask PutAsync(Call call, Table table) =>
@@ -49,7 +48,7 @@ internal static class CopiedRow
     {
         RowTerms terms = default;
         var ttl = 0L;
-        var problem = CopyTerms.OfWrite(call.Terms, out terms)
+        var problem = CopyTerms.OfWrite(call, table, out terms)
             ?? CopyTerms.ReadTtl(call, out ttl)
             ?? call.Query.RefuseRest("ttl");
         JsonRequest? request = null;
@@ -75,7 +74,7 @@ internal static class CopiedRow
     {
         RowTerms terms = default;
         var problem = Routes.ReadKey(call, out var key)
-            ?? CopyTerms.OfWrite(call.Terms, out terms)
+            ?? CopyTerms.OfWrite(call, table, out terms)
             ?? call.Query.RefuseRest();
         return problem is not null ? call.RefuseAsync(problem) : WriteAsync(call, table, key, null, 0, terms);
     }
@@ -105,8 +104,8 @@ internal static class CopiedRow
             row.Revision,
             row.Version,
             call.Api.Store.Applied.Revision,
-            // What another write adds to the columns may be older than the last one.
-            mayBeUnchanged: table.Definition.Conflicts != ConflictRule.Merge))
+            // Concurrent writes may have the same time, and a merge may add what is older than the last write.
+            mayBeUnchanged: false))
         {
             return default;
         }
@@ -140,6 +139,11 @@ internal static class CopiedRow
         SetHeaders(call, row.Version == 1 ? StatusCodes.Status201Created : StatusCodes.Status200OK, written.Copies, written.IsEnough);
         call.Response.Headers.ETag = Call.ETag(row.Revision);
         call.Response.Headers[HeaderNames.Version] = row.Version.ToString(CultureInfo.InvariantCulture);
+        if (written.Context is { } context)
+        {
+            call.Response.Headers[HeaderNames.Context] = context;
+        }
+
         var key = "";
         if (made.Key is not null)
         {

@@ -8,13 +8,15 @@ namespace RaftCluster.Node.Http.Leaderless;
 internal static class CopiedRows
 {
     /// <summary>Lists rows.</summary>
-    public static async ValueTask GetAsync(Call call, Table table)
+    public static ValueTask GetAsync(Call call, Table table) => CopyTerms.OfRead(call, table, out var terms) is { } wrong ? call.RefuseAsync(wrong)
+        : RangeQuery.Read(in call.Query, table.Name, call.Api.History, out var query) is { } problem ? call.RefuseAsync(problem)
+        : ListAsync(call, table, query, terms);
+
+    /// <summary>Lists the rows of a query that is read already.</summary>
+    public static async ValueTask ListAsync(Call call, Table table, RangeQuery query, RowTerms terms)
     {
-        RowTerms terms = default;
         RowFilter? filter = null;
-        var problem = RangeQuery.Read(in call.Query, table.Name, call.Api.History, out var query)
-            ?? CopyTerms.OfRead(call.Terms, out terms)
-            ?? (query.Revision is null ? null : CopiedRow.NoHistory())
+        var problem = (query.Revision is null ? null : CopiedRow.NoHistory())
             ?? (DeleteRange.Conditions(call.Terms) is { } header
                 ? Problem.Malformed(header, $"{header} is about one row; a range has no entity tag")
                 : null)

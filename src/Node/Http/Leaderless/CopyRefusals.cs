@@ -1,5 +1,6 @@
 using RaftCluster.Node.Leaderless;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Copies;
 
 namespace RaftCluster.Node.Http.Leaderless;
 
@@ -20,7 +21,7 @@ internal static class CopyRefusals
         RowOutcome.Absent => new Problem(ProblemCode.Absent, "there is no row of this key"),
         RowOutcome.TooFewCopies few => new Problem(
             ProblemCode.TooFewCopies,
-            $"{few.Answered} of {few.Of} copies can be reached, and {few.Needed} are needed; nothing was done. "
+            $"{few.Answered} of {few.Of} copies answer and are complete, and {few.Needed} are needed; nothing was done. "
             + "Smaller numbers, w=1 and r=1, go on with what is there, and promise less")
         { Retryable = true },
         RowOutcome.Unconfirmed late => new Problem(
@@ -40,6 +41,16 @@ internal static class CopyRefusals
             HeaderNames.Resolve, "Raft-Resolve holds no context of this row: send back what the answer to its GET held; nothing was done"),
         RowOutcome.BeyondCopies beyond => Problem.Malformed(
             beyond.Term, $"{beyond.Term} asks for more copies than there are: the cluster has {beyond.Of} voters; nothing was done"),
+        RowOutcome.OtherCopies other => Problem.Malformed(
+            "n", $"n is {other.Of}: every voter has a copy, where later requests look for it. Choose with w and r how many a request waits for; nothing was done"),
+        RowOutcome.TooLarge => new Problem(
+            ProblemCode.TooLarge,
+            $"all versions of a row together may have {CopyRecord.MostBytes} bytes, and a merged row {CopyRecord.MostColumns} columns with names of "
+            + $"{CopyRecord.LongestName} characters; nothing was done. Resolve the row's conflict, or spread it over more rows",
+            "body"),
+        RowOutcome.DiskLow => new Problem(
+            ProblemCode.DiskFull, "this node's disk is below its reserve (--disk-reserve); nothing was done. Ask another node, give the disk more room, or delete rows")
+        { Retryable = true },
         _ => throw new InvariantException($"no answer for {outcome}"),
     };
 }

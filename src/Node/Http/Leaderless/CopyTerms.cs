@@ -2,6 +2,7 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Http.Leases;
 using RaftCluster.Node.Leaderless;
+using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http.Leaderless;
 
@@ -32,19 +33,23 @@ internal sealed class CopyTerms(string first)
                 _sloppy = value is "true" or "";
                 return _sloppy == true || value == "false" ? null : Problem.Malformed(name, $"{name} is 'true' or 'false', not '{value}'");
             default:
-                var count = (int?)Numbers.Read(value, 1, int.MaxValue);
+                var count = CountOf(value);
                 (_w, _r) = term == RequestTerm.W ? (count, _r) : (_w, count);
-                return count is null ? Problem.Malformed(name, $"{name} is a number of copies, from 1 on, not '{value}'") : null;
+                return count is null ? Problem.Malformed(name, $"{name} is a number of copies, from 1 on, or 'majority' or 'all', not '{value}'") : null;
         }
     }
 
     /// <summary>Reads the terms of a read.</summary>
     /// <returns>What is wrong with them; null when nothing is.</returns>
-    public static Problem? OfRead(RequestTerms terms, out RowTerms asked)
+    public static Problem? OfRead(Call call, Table table, out RowTerms asked)
     {
-        var copies = terms.Copies;
-        // A local read asks this copy alone; every other consistency is what the table's own number of copies gives.
-        asked = new RowTerms(R: copies?._r ?? (terms.Consistency == ReadConsistency.Local ? 1 : null), Sloppy: copies?._sloppy);
+        var (terms, copies) = (call.Terms, call.Terms.Copies);
+        // A request that asks for freshness by name gets it, whatever the table says.
+        var isStrict = copies?._r is null && terms.States(RequestTerm.Consistency) && terms.Consistency == ReadConsistency.Linearizable;
+        asked = new RowTerms(
+            R: copies?._r ?? (isStrict ? AtLeastMajority(call, table.Definition.Leaderless!.R) : terms.Consistency == ReadConsistency.Local ? 1 : null),
+            Sloppy: copies?._sloppy ?? (isStrict ? false : null),
+            N: TakeN(call));
         return terms.IfMatch is not null ? NoCondition(HeaderNames.IfMatch)
             : copies?._w is not null ? Problem.Malformed("w", "w is how many disks must have a write; of a read it is r")
             : copies?.Resolve is not null ? Problem.Malformed(HeaderNames.Resolve, "Raft-Resolve goes with a write, which replaces what its context shows")
@@ -53,10 +58,14 @@ internal sealed class CopyTerms(string first)
 
     /// <summary>Reads the terms of a write.</summary>
     /// <returns>What is wrong with them; null when nothing is.</returns>
-    public static Problem? OfWrite(RequestTerms terms, out RowTerms asked)
+    public static Problem? OfWrite(Call call, Table table, out RowTerms asked)
     {
-        var copies = terms.Copies;
-        asked = new RowTerms(W: copies?._w, Sloppy: copies?._sloppy, OnAll: copies?._w is null && terms.Durability == Durability.All);
+        var (terms, copies) = (call.Terms, call.Terms.Copies);
+        var isStrict = copies?._w is null && terms.States(RequestTerm.Durability);
+        asked = new RowTerms(
+            W: !isStrict ? copies?._w : terms.Durability == Durability.All ? RowTerms.All : AtLeastMajority(call, table.Definition.Leaderless!.W),
+            Sloppy: copies?._sloppy ?? (isStrict ? false : null),
+            N: TakeN(call));
         return DeleteRange.Conditions(terms) is { } header ? NoCondition(header)
             : !terms.Fences.IsEmpty ? Problem.Malformed(
                 HeaderNames.Fence, "Raft-Fence is of tables with a leader: without one, nobody can tell whether a lock is still held; nothing was done")
@@ -75,6 +84,18 @@ internal sealed class CopyTerms(string first)
             ? Problem.Malformed("lease", "lease is of tables with a leader; here a row goes by itself after ttl, as in ttl=30m")
             : call.Query.Take("ttl") is { } ttl ? LeasePath.ReadTtl(ttl, out milliseconds) : null;
     }
+
+    private static int? CountOf(string value) => value switch
+    {
+        "all" => RowTerms.All,
+        "majority" or "quorum" => RowTerms.Majority,
+        _ => (int?)Numbers.Read(value, 1, int.MaxValue),
+    };
+
+    private static int? TakeN(Call call) => call.Query.Take("n") is { } n ? CountOf(n) ?? 0 : null;
+
+    /// <summary>A majority, unless the table's own number is more.</summary>
+    private static int? AtLeastMajority(Call call, int? own) => own <= call.Api.Leaderless!.Copies / 2 ? RowTerms.Majority : null;
 
     private static Problem NoCondition(string header) => Problem.Malformed(
         header,

@@ -1,3 +1,4 @@
+using System.Globalization;
 using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http.Leaderless;
@@ -8,14 +9,15 @@ internal static class TableCopies
     /// <summary>Shows what each node has.</summary>
     public static async ValueTask GetAsync(Call call)
     {
-        if (Find(call, out var table) is { } problem)
+        var (problem, table) = await FindAsync(call);
+        if (problem is not null)
         {
             await call.RefuseAsync(problem);
             return;
         }
 
         var waiting = call.Api.Leaderless!.Waiting;
-        var copies = await call.Api.Leaderless.Survey.AskAsync(table);
+        var copies = await call.Api.Leaderless.Survey.AskAsync(table, call.Aborted);
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         await call.EndJsonAsync(json =>
         {
@@ -31,6 +33,7 @@ internal static class TableCopies
                     json.WriteNumber("rows", state.Rows);
                     json.WriteNumber("deleted", state.Deleted);
                     json.WriteBoolean("complete", state.IsComplete);
+                    json.WriteString("hash", state.Hash.ToString("x16", CultureInfo.InvariantCulture));
                 }
 
                 json.WriteNumber("waiting", waiting.GetValueOrDefault(node));
@@ -42,15 +45,21 @@ internal static class TableCopies
     }
 
     /// <summary>Compares now.</summary>
-    public static async ValueTask PostAsync(Call call)
+    public static ValueTask PostAsync(Call call) => call.Query.TakeSwitch("accept-loss", out var acceptsLoss) is { } problem
+        ? call.RefuseAsync(problem)
+        : CompareAsync(call, acceptsLoss);
+
+    private static async ValueTask CompareAsync(Call call, bool acceptsLoss)
     {
-        if (Find(call, out var table) is { } problem)
+        var (problem, table) = await FindAsync(call);
+        if (problem is not null)
         {
             await call.RefuseAsync(problem);
             return;
         }
 
-        var results = await call.Api.Leaderless!.Survey.CompareAsync(table, call.Aborted);
+        var survey = call.Api.Leaderless!.Survey;
+        var results = await (acceptsLoss ? survey.AcceptLossAsync(table, call.Aborted) : survey.CompareAsync(table, call.Aborted));
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         await call.EndJsonAsync(json =>
         {
@@ -61,7 +70,7 @@ internal static class TableCopies
             {
                 json.WriteStartObject();
                 json.WriteString("node", node);
-                json.WriteBoolean("whole", result.IsWhole);
+                json.WriteBoolean("whole", result is { IsWhole: true, IsOneWay: false });
                 json.WriteNumber("rows", result.Rows);
                 json.WriteNumber("fetched", result.Fetched);
                 json.WriteNumber("sent", result.Sent);
@@ -72,10 +81,21 @@ internal static class TableCopies
         });
     }
 
-    private static Problem? Find(Call call, out Table table)
+    private static async ValueTask<(Problem? Problem, Table Table)> FindAsync(Call call)
     {
-        table = null!;
-        return TablePath.Read(call, out var name) ?? call.Query.RefuseRest() ?? Find(call, name, "table", out table);
+        if ((TablePath.Read(call, out var name) ?? call.Query.RefuseRest()) is { } wrong)
+        {
+            return (wrong, null!);
+        }
+
+        if (call.Api.Leaderless?.Tables.FindLeaderless(name) is null)
+        {
+            // It may have been made a moment ago.
+            using var deadline = Deadline.Start(call.Terms.Wait, call.Api.Time);
+            _ = await call.Api.Gate.ConfirmAsync(deadline.Token);
+        }
+
+        return (Find(call, name, "table", out var table), table);
     }
 
     private static Problem? Find(Call call, string name, string field, out Table table)

@@ -1,0 +1,50 @@
+using System.Globalization;
+using System.Text;
+using RaftCluster.Node.Configuration;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Leaderless;
+
+/// <summary>
+/// The tables of which this node may have acknowledged writes, in a file beside the copy's folder. Without it a copy that has lost a table
+/// would look like one that has just heard of it. For any thread.
+/// </summary>
+internal sealed class BegunTables(string data)
+{
+    private readonly string _path = Path.Combine(data, LocalCopy.FolderName + ".made");
+    private readonly Lock _gate = new();
+    private HashSet<string>? _tables;
+
+    /// <summary>Whether the table that a revision made is among them.</summary>
+    public bool Has(long table) => Use(tables => tables.Contains(Name(table)));
+
+    /// <summary>Adds tables; they are on the disk when this returns.</summary>
+    public void Add(IEnumerable<long> more) => Use(tables =>
+    {
+        var before = tables.Count;
+        tables.UnionWith(more.Select(Name));
+        if (tables.Count > before)
+        {
+            DurableFile.Replace(_path, Encoding.ASCII.GetBytes(string.Join('\n', tables) + '\n'));
+        }
+
+        return true;
+    });
+
+    private static string Name(long table) => table.ToString(CultureInfo.InvariantCulture);
+
+    private bool Use(Func<HashSet<string>, bool> act)
+    {
+        lock (_gate)
+        {
+            try
+            {
+                return act(_tables ??= File.Exists(_path) ? [.. File.ReadAllLines(_path)] : []);
+            }
+            catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
+            {
+                throw new StorageException(data, StorageFault.Disk, failed.Message, failed);
+            }
+        }
+    }
+}

@@ -1,0 +1,68 @@
+using System.Collections.Immutable;
+using System.Text;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Transport;
+
+namespace RaftCluster.Node.Leaderless;
+
+/// <summary>The facts that every frame between copies carries. Each only rises, so a node keeps the greatest that it has heard of.</summary>
+/// <param name="Holders">The newest committed configuration.</param>
+/// <param name="Generation">Rises when all members have some tombstones. A record that is read afterwards is not older than those.</param>
+/// <param name="LeastGeneration">Copies refuse a record that was read in an earlier generation: its tombstone may be forgotten.</param>
+/// <param name="Floor">The latest time of a forgotten tombstone. New stamps are later, whatever the clock says.</param>
+internal sealed record CopyFacts(CopyHolders Holders, long Generation = 0, long LeastGeneration = 0, long Floor = 0)
+{
+    /// <summary>The greater of each fact; this very object when the other adds nothing.</summary>
+    public CopyFacts With(CopyFacts other)
+    {
+        var both = new CopyFacts(
+            other.Holders.Configuration > Holders.Configuration ? other.Holders : Holders,
+            Math.Max(Generation, other.Generation),
+            Math.Max(LeastGeneration, other.LeastGeneration),
+            Math.Max(Floor, other.Floor));
+        return both == this ? this : both;
+    }
+
+    /// <summary>Writes them, as docs/formats/copies.md describes.</summary>
+    public byte[] Encode()
+    {
+        using var bytes = new MemoryStream();
+        using var writer = new BinaryWriter(bytes);
+        writer.Write(Generation);
+        writer.Write(LeastGeneration);
+        writer.Write(Floor);
+        writer.Write(Holders.Configuration);
+        foreach (var names in new[] { Holders.Nodes, Holders.Learners })
+        {
+            writer.Write((byte)names.Length);
+            foreach (var name in names.Select(name => Encoding.UTF8.GetBytes(name)))
+            {
+                writer.Write((byte)name.Length);
+                writer.Write(name);
+            }
+        }
+
+        return bytes.ToArray();
+    }
+
+    /// <summary>Reads them for the node <paramref name="self"/>.</summary>
+    /// <exception cref="InvalidDataException">The bytes end too early.</exception>
+    public static CopyFacts Read(ReadOnlySpan<byte> bytes, string self)
+    {
+        var reader = new FrameReader(bytes);
+        var (generation, least, floor, configuration) = (reader.Int64(), reader.Int64(), reader.Int64(), reader.Int64());
+        var voters = ReadNames(ref reader);
+        return new CopyFacts(new CopyHolders(configuration, voters, voters.IndexOf(self)) { Learners = ReadNames(ref reader) }, generation, least, floor);
+    }
+
+    private static ImmutableArray<string> ReadNames(ref FrameReader reader)
+    {
+        var names = ImmutableArray.CreateBuilder<string>(reader.Byte());
+        while (names.Count < names.Capacity)
+        {
+            names.Add(reader.Text());
+        }
+
+        return names.MoveToImmutable();
+    }
+}

@@ -1,0 +1,86 @@
+using System.IO.Hashing;
+using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Storage.Copies;
+
+namespace RaftCluster.Node.Leaderless;
+
+/// <summary>The places from one up to another, and the end at which a walk begins.</summary>
+internal readonly record struct PlaceRange(byte[] From, byte[] To, bool Descending = false)
+{
+    /// <summary>Whether no place is in it.</summary>
+    public bool IsEmpty => From.AsSpan().SequenceCompareTo(To) >= 0;
+
+    /// <summary>All places of a table.</summary>
+    public static PlaceRange Of(long table) => new(CopyKey.Of(table, []), CopyKey.Of(table + 1, []));
+
+    /// <summary>Whether a place is in it.</summary>
+    public bool Has(byte[] place) => place.AsSpan().SequenceCompareTo(From) >= 0 && place.AsSpan().SequenceCompareTo(To) < 0;
+
+    /// <summary>The part that a walk has covered with a place.</summary>
+    public PlaceRange UpTo(byte[] last) => Descending ? this with { From = last } : this with { To = [.. last, 0] };
+
+    /// <summary>The part that is left behind a first part.</summary>
+    public PlaceRange Behind(PlaceRange first) => Descending ? this with { To = first.From } : this with { From = first.To };
+}
+
+/// <summary>All records that a copy has in a range, few enough to be held in memory.</summary>
+internal sealed record CopyPage(PlaceRange Range, IReadOnlyList<KeptRow> Rows)
+{
+    /// <summary>The most rows of a page.</summary>
+    public const int MostRows = 1000;
+
+    private const long MostBytes = 1 << 20;
+
+    /// <summary>The length of its places and records.</summary>
+    public long Bytes => Rows.Sum(row => (long)row.Place.Length + row.Record.Length);
+
+    /// <summary>Reads the first page of a range.</summary>
+    public static CopyPage Read(LocalCopy copy, PlaceRange range)
+    {
+        var page = new CopyPage(range, range.IsEmpty ? [] : copy.Read(range.From, range.To, MostRows, MostBytes, range.Descending));
+        return page.Rows.Count < MostRows && page.Bytes < MostBytes ? page : page with { Range = range.UpTo(page.Rows[^1].Place) };
+    }
+
+    /// <summary>Answers another node that compares a page.</summary>
+    public static CopyAnswer Answer(LocalCopy copy, in CopyRequest request)
+    {
+        var range = new PlaceRange(request.Place, request.Record.ToArray(), request.Question == CopyQuestion.CompareBack);
+        var page = Read(copy, range);
+        var isWhole = range.Behind(page.Range).IsEmpty;
+        return isWhole && page.Hash() == request.Known ? CopyAnswer.Same : CopyAnswer.Tell(CopySums.Write(page.Rows, isWhole));
+    }
+
+    /// <summary>The request that compares it with another copy's.</summary>
+    public CopyRequest Compare() => new(Range.Descending ? CopyQuestion.CompareBack : CopyQuestion.Compare, Range.From, Hash(), Range.To);
+
+    /// <summary>Reads another copy's answer to <see cref="Compare"/>.</summary>
+    /// <returns>The part of this page that the answer covers, the places whose records differ there, and the rows that it lacks altogether.</returns>
+    public (CopyPage Covered, List<byte[]> Differing, List<KeptRow> Lacking) Against(CopyAnswer answer)
+    {
+        if (answer.Reply == CopyReply.Same)
+        {
+            return (this, [], []);
+        }
+
+        var theirs = CopySums.Read(answer.Record, out var isWhole);
+        var range = isWhole ? Range : Range.UpTo(theirs[^1].Place);
+        var covered = new CopyPage(range, [.. Rows.Where(row => range.Has(row.Place))]);
+        var mine = covered.Rows.ToDictionary(row => row.Place, PlaceComparer.Instance);
+        var differing = new List<byte[]>();
+        foreach (var (place, hash) in theirs)
+        {
+            if (!mine.Remove(place, out var row) || CopyRecord.HashOf(row.Record) != hash)
+            {
+                differing.Add(place);
+            }
+        }
+
+        return (covered, differing, [.. mine.Values]);
+    }
+
+    /// <summary>Tells one row and its record from all others.</summary>
+    public static ulong HashOf(KeptRow row) => XxHash3.HashToUInt64(row.Place, (long)CopyRecord.HashOf(row.Record));
+
+    /// <summary>The sum of its rows' hashes.</summary>
+    public ulong Hash() => Rows.Aggregate(0ul, static (sum, row) => unchecked(sum + HashOf(row)));
+}

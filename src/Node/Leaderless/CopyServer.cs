@@ -1,0 +1,121 @@
+using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Storage.Copies;
+
+namespace RaftCluster.Node.Leaderless;
+
+/// <summary>Answers the requests to this node's copy.</summary>
+/// <param name="parts">The copy.</param>
+/// <param name="entropy">Knows with whom it has compared.</param>
+/// <param name="transition">Prepares a change of its vote.</param>
+/// <param name="hurry">Has comparisons begin that are due.</param>
+internal sealed class CopyServer(CopyParts parts, AntiEntropy entropy, Transition transition, Action hurry)
+{
+    /// <summary>The most bytes of records in one answer: the rest is asked for again.</summary>
+    private const long MostPerAnswer = 2 << 20;
+
+    /// <summary>Answers a frame of another node.</summary>
+    public async ValueTask<byte[]> AnswerAsync(ReadOnlyMemory<byte> body)
+    {
+        var (facts, requests) = CopyFrames.ReadAsk(body);
+        parts.Gossip.Hear(facts.Span);
+        var answers = await AnswerAsync(requests).ConfigureAwait(false);
+        // The facts of afterwards: a comparison under newer members may have passed these rows before they were written.
+        return CopyFrames.Answer(parts.Gossip.Encoded, answers);
+    }
+
+    /// <summary>Asks any node's copy, this node's too.</summary>
+    /// <returns>The answers; null when one is missing or a refusal.</returns>
+    public async Task<CopyAnswer[]?> AskAsync(
+        string node, IEnumerable<CopyRequest> requests, CancellationToken stop, PeerChannel channel = PeerChannel.CopyComparisons) =>
+        node != parts.Options.Node ? await parts.Peers.AskAllAsync(node, requests, stop, channel).ConfigureAwait(false)
+        : await AnswerAsync([.. requests]).ConfigureAwait(false) is var answers && Array.TrueForAll(answers, answer => answer.IsDone) ? answers
+        : null;
+
+    private async ValueTask<CopyAnswer[]> AnswerAsync(CopyRequest[] requests)
+    {
+        await parts.Gossip.KeepAsync().ConfigureAwait(false);
+        var (answers, writes, intakes, told) = (new CopyAnswer[requests.Length], new List<CopyWrite>(), new List<(int, Intake)>(), 0L);
+        for (var at = 0; at < requests.Length; at++)
+        {
+            var (request, table) = (requests[at], CopyKey.TableOf(requests[at].Place));
+            if (parts.Tables.IsGone(table))
+            {
+                answers[at] = CopyAnswer.Refuse(CopyRefusal.TableGone);
+                continue;
+            }
+
+            var copy = await parts.Own.OpenAsync(table).ConfigureAwait(false);
+            if (request.Question == CopyQuestion.Write)
+            {
+                var intake = parts.Admit(request);
+                intakes.Add((at, intake));
+                writes.Add(intake.Write);
+            }
+            else if (request.Question == CopyQuestion.Forget)
+            {
+                answers[at] = CopyAnswer.Kept;
+                writes.Add(Forget(request.Place, request.Known));
+            }
+            else
+            {
+                // The standing first: it must be true of the rows that are read.
+                var standing = copy.Tables.StandingOf(table);
+                var answer = request.Question == CopyQuestion.Read ? Read(copy, request) : await TellAsync(copy, table, request).ConfigureAwait(false);
+                answers[at] = told > 0 && told + answer.Record.Length > MostPerAnswer ? CopyAnswer.Refuse(CopyRefusal.TooMuch) : answer with { Standing = standing };
+                told += answers[at].Record.Length;
+            }
+        }
+
+        await parts.Own.Open().WriteAsync(writes).ConfigureAwait(false);
+        foreach (var (at, intake) in intakes)
+        {
+            answers[at] = intake.Answer;
+        }
+
+        return answers;
+    }
+
+    private static CopyAnswer Read(LocalCopy copy, in CopyRequest request) =>
+        copy.Find(request.Place) is var record && CopyRecord.HashOf(record.Span) == request.Known ? CopyAnswer.Same : CopyAnswer.Tell(record);
+
+    private CopyWrite Forget(byte[] place, ulong hash) => new(place, kept =>
+    {
+        if (CopyRecord.HashOf(kept.Span) != hash)
+        {
+            return kept;
+        }
+
+        parts.Measures.Forgotten.Add();
+        return default;
+    });
+
+    private async ValueTask<CopyAnswer> TellAsync(LocalCopy copy, long table, CopyRequest request)
+    {
+        var rest = PlaceRange.Of(table) with { From = request.Place };
+        switch (request.Question)
+        {
+            case CopyQuestion.Compare or CopyQuestion.CompareBack:
+                return CopyPage.Answer(copy, request);
+            case CopyQuestion.State:
+                return CopyAnswer.Tell(CopyState.Count(copy, rest, parts.Clock.Now));
+            case CopyQuestion.Conflicts:
+                copy.Several.Fill(copy, table, CancellationToken.None);
+                return CopyAnswer.Tell(CopySums.Write([.. copy.Several.Between(rest.From, rest.To, CopyPage.MostRows).Select(place => new KeptRow(place, []))], isWhole: true));
+            case CopyQuestion.Ping:
+                await copy.DrainAsync().ConfigureAwait(false);
+                return CopyAnswer.Tell(BitConverter.GetBytes(parts.Clock.Now));
+            case CopyQuestion.AcceptLoss:
+                await copy.ChangeAsync(tables => tables.Has(table) ? tables.With(table, Standing.Complete) : tables).ConfigureAwait(false);
+                return CopyAnswer.Kept;
+            case CopyQuestion.Settled or CopyQuestion.Prepare:
+                // The request names the newest table, which this node may have yet to hear of.
+                var isDone = parts.Tables.Leaderless.Any(known => known.Created == table)
+                    && (request.Question == CopyQuestion.Settled ? entropy.IsSettled(parts.Gossip.Holders) : transition.Prepare(parts.Gossip.Holders));
+                hurry();
+                return isDone ? CopyAnswer.Same : CopyAnswer.Refuse(CopyRefusal.NotYet);
+            default:
+                throw new InvalidDataException($"no copy is asked question {request.Question}");
+        }
+    }
+}

@@ -1,0 +1,29 @@
+using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.StateMachine.Copies;
+
+namespace RaftCluster.Node.Leaderless;
+
+/// <summary>How a copy of a table stands.</summary>
+/// <param name="Rows">How many rows it has.</param>
+/// <param name="Deleted">How many tombstones it has, of deleted and of expired rows.</param>
+/// <param name="Hash">A hash over all its records: equal copies have the same.</param>
+/// <param name="IsComplete">Whether it has all that it acknowledged, and answers reads.</param>
+internal sealed record CopyState(long Rows, long Deleted, ulong Hash, bool IsComplete)
+{
+    /// <summary>Counts the first page of a range: <c>rows:i64, deleted:i64, hash:u64, the place at which the rest begins</c>.</summary>
+    public static byte[] Count(LocalCopy copy, PlaceRange range, long now)
+    {
+        var page = CopyPage.Read(copy, range);
+        var rows = page.Rows.LongCount(row => CopyRecord.Read(row.Record).Versions.Any(version => Tombstones.IsLive(version, now)));
+        return [.. BitConverter.GetBytes(rows), .. BitConverter.GetBytes(page.Rows.Count - rows), .. BitConverter.GetBytes(page.Hash()), .. page.Range.To];
+    }
+
+    /// <summary>Adds a page that a copy has counted.</summary>
+    public CopyState With(CopyAnswer answer, out byte[] next)
+    {
+        var reader = new FrameReader(answer.Record.Span);
+        var sum = new CopyState(Rows + reader.Int64(), Deleted + reader.Int64(), unchecked(Hash + reader.UInt64()), IsComplete && answer.Standing != Standing.Incomplete);
+        next = reader.Bytes(reader.Remaining).ToArray();
+        return sum;
+    }
+}

@@ -1,0 +1,92 @@
+using RaftCluster.Node.Consensus;
+
+namespace RaftCluster.Node.Leaderless;
+
+/// <summary>
+/// Keeps the newest <see cref="CopyFacts"/> of this node's log, its disk and the other copies' frames. Majorities before and after a change
+/// of the members share a copy. So a node whose log is behind hears of the change in an answer, and asks again. For any thread.
+/// </summary>
+internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, OwnCopy own)
+{
+    private readonly Lock _gate = new();
+    private volatile Known? _known;
+    private volatile Known? _kept;
+
+    /// <summary>The newest facts.</summary>
+    public CopyFacts Facts => Newest().Facts;
+
+    /// <summary>The same, for a frame.</summary>
+    public byte[] Encoded => Newest().Encoded;
+
+    /// <summary>The nodes that hold the copies.</summary>
+    public CopyHolders Holders => Facts.Holders;
+
+    /// <summary>Whether a record that was read in a generation may be older than a forgotten tombstone.</summary>
+    public bool IsPast(long generation)
+    {
+#if CHAOS
+        if (StateMachine.Mutant.Is(StateMachine.Mutant.AcceptFrameFromThePast))
+        {
+            return false;
+        }
+
+#endif
+        return generation < (_known ?? Newest()).Facts.LeastGeneration;
+    }
+
+    /// <summary>Takes the facts of another copy's frame.</summary>
+    public void Hear(ReadOnlySpan<byte> encoded)
+    {
+        if (!encoded.SequenceEqual(Encoded))
+        {
+            Raise(CopyFacts.Read(encoded, options.Node));
+        }
+    }
+
+    /// <summary>Takes those of some facts that are greater.</summary>
+    public void Raise(CopyFacts facts)
+    {
+        lock (_gate)
+        {
+            var both = (_known?.Facts ?? Stored(facts.Holders)).With(facts);
+            if (!ReferenceEquals(both, _known?.Facts))
+            {
+                _known = new Known(both, both.Encode());
+            }
+        }
+    }
+
+    /// <summary>Completes when the facts are on the disk, behind every write that was admitted under older ones.</summary>
+    public async ValueTask KeepAsync()
+    {
+        if (Newest() is var known && !ReferenceEquals(known, _kept))
+        {
+            await own.Open().NoteAsync(() => [.. BitConverter.GetBytes(options.ClusterId), .. _known!.Encoded]).ConfigureAwait(false);
+            _kept = known;
+        }
+    }
+
+    private Known Newest()
+    {
+        var logged = holders.Holders;
+        if (_known is not { } known || logged.Configuration > known.Facts.Holders.Configuration)
+        {
+            Raise(new CopyFacts(logged));
+        }
+
+        return _known!;
+    }
+
+    private CopyFacts Stored(CopyHolders logged)
+    {
+        if (own.Open().Facts is not { } note)
+        {
+            return new CopyFacts(logged);
+        }
+
+        var stored = CopyFacts.Read(note.AsSpan(sizeof(ulong)), options.Node);
+        return BitConverter.ToUInt64(note) == options.ClusterId ? stored : stored with { Holders = logged };
+    }
+
+    private sealed record Known(CopyFacts Facts, byte[] Encoded);
+}

@@ -1,0 +1,72 @@
+using RaftCluster.Node.Consensus.Transport;
+
+namespace RaftCluster.Node.Leaderless;
+
+/// <summary>Asks as many copies for a row as are needed, and all the others once one of those fails or is late.</summary>
+/// <param name="quorum">The copies to reach.</param>
+/// <param name="peers">The ways to them.</param>
+/// <param name="request">The read.</param>
+/// <param name="mine">The record whose hash the request has.</param>
+internal sealed class ReadRound(Quorum quorum, CopyPeers peers, CopyRequest request, ReadOnlyMemory<byte> mine) : Round(quorum)
+{
+    private readonly ReadOnlyMemory<byte>?[] _records = new ReadOnlyMemory<byte>?[quorum.All.Nodes.Length];
+    private readonly int[] _order = peers.Order(quorum.All, PeerChannel.CopyReads);
+    private int _asked;
+
+    /// <summary>The records so far, by copy; null for a copy that has not answered.</summary>
+    public ReadOnlyMemory<byte>?[] Records
+    {
+        get
+        {
+            lock (_records)
+            {
+                return [.. _records];
+            }
+        }
+    }
+
+    /// <summary>Asks the other copies.</summary>
+    public void Start(bool ownCounts)
+    {
+        if (Quorum.All.Own >= 0)
+        {
+            _records[Quorum.All.Own] = ownCounts ? mine : default(ReadOnlyMemory<byte>?);
+            Count(Quorum.All.Own, ownCounts);
+        }
+
+        Ask(Quorum.Needed - Done);
+    }
+
+    /// <inheritdoc/>
+    public override void Take(int copy, CopyAnswer? answer)
+    {
+        if (answer is { IsDone: true } told && Quorum.Trusts(told.Standing))
+        {
+            lock (_records)
+            {
+                _records[copy] = told.Reply == CopyReply.Same ? mine : told.Record;
+            }
+
+            Count(copy, isDone: true);
+            return;
+        }
+
+        Count(copy, isDone: false);
+        Ask(_order.Length);
+    }
+
+    /// <inheritdoc/>
+    public override void Delay(int copy, bool isDown)
+    {
+        base.Delay(copy, isDown);
+        Ask(_order.Length);
+    }
+
+    private void Ask(int more)
+    {
+        for (; more > 0 && !Task.IsCompleted && Interlocked.Increment(ref _asked) is var next && next <= _order.Length; more--)
+        {
+            peers.To(Quorum.All.Nodes[_order[next - 1]], PeerChannel.CopyReads).Ask(request, this, _order[next - 1]);
+        }
+    }
+}

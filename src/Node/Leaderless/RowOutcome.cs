@@ -1,0 +1,74 @@
+namespace RaftCluster.Node.Leaderless;
+
+/// <summary>How many copies have what was written.</summary>
+/// <param name="Having">How many.</param>
+/// <param name="Of">Of how many.</param>
+internal readonly record struct CopyCount(int Having, int Of);
+
+/// <summary>What became of a request for a row.</summary>
+internal abstract record RowOutcome
+{
+    private RowOutcome()
+    {
+    }
+
+    /// <summary>The row is there.</summary>
+    /// <param name="Row">The row, or the newest of its versions.</param>
+    /// <param name="Versions">All versions, the newest first.</param>
+    /// <param name="Context">What a write sends back that replaces them.</param>
+    public sealed record Found(ShownRow Row, IReadOnlyList<ShownRow> Versions, string Context) : RowOutcome;
+
+    /// <summary>There is no such row.</summary>
+    public sealed record Absent : RowOutcome;
+
+    /// <summary>The row is written.</summary>
+    /// <param name="Row">As it is now.</param>
+    /// <param name="Copies">The disks that have it.</param>
+    /// <param name="IsEnough">Whether those are as many as were asked for.</param>
+    /// <param name="Context">The context that replaces it; null when other versions are open, or the table keeps none.</param>
+    public sealed record Written(ShownRow Row, CopyCount Copies, bool IsEnough, string? Context) : RowOutcome;
+
+    /// <summary>The row is removed.</summary>
+    /// <param name="Time">When, as the answer's revision.</param>
+    /// <param name="Copies">The disks that know it.</param>
+    /// <param name="IsEnough">Whether those are as many as were asked for.</param>
+    public sealed record Removed(long Time, CopyCount Copies, bool IsEnough) : RowOutcome;
+
+    /// <summary>Too few copies are within reach. Nothing was done.</summary>
+    /// <param name="Answered">How many answered.</param>
+    /// <param name="Needed">How many are needed.</param>
+    /// <param name="Of">How many there are.</param>
+    public sealed record TooFewCopies(int Answered, int Needed, int Of) : RowOutcome;
+
+    /// <summary>The write is on too few disks so far. It may reach the others later, or never.</summary>
+    /// <param name="Having">On how many it is.</param>
+    /// <param name="Needed">On how many it should be.</param>
+    /// <param name="Of">How many there are.</param>
+    public sealed record Unconfirmed(int Having, int Needed, int Of) : RowOutcome;
+
+    /// <summary>The row has several versions, and the write does not say which it replaces. Nothing was done.</summary>
+    /// <param name="Open">How many.</param>
+    public sealed record ConflictOpen(int Open) : RowOutcome;
+
+    /// <summary>The row has as many versions as it may. Nothing was done.</summary>
+    /// <param name="Most">How many that are.</param>
+    public sealed record TooManyVersions(int Most) : RowOutcome;
+
+    /// <summary>The context is none of this row. Nothing was done.</summary>
+    public sealed record WrongContext : RowOutcome;
+
+    /// <summary>More copies are asked for than there are. Nothing was done.</summary>
+    /// <param name="Term">What asked for them.</param>
+    /// <param name="Of">How many there are.</param>
+    public sealed record BeyondCopies(string Term, int Of) : RowOutcome;
+
+    /// <summary>The request counts on another number of copies than there are. Nothing was done.</summary>
+    /// <param name="Of">How many there are.</param>
+    public sealed record OtherCopies(int Of) : RowOutcome;
+
+    /// <summary>The row's record would pass its limits. Nothing was done.</summary>
+    public sealed record TooLarge : RowOutcome;
+
+    /// <summary>This node's disk is below its reserve. Nothing was done.</summary>
+    public sealed record DiskLow : RowOutcome;
+}

@@ -1,0 +1,65 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Transport;
+
+namespace RaftCluster.Node.Leaderless;
+
+/// <summary>Holds a change of the voters back, on the leader, until it can lose no row.</summary>
+internal sealed class VoterGate(CopyParts parts, CopyServer server)
+{
+    private const string Look = "the nodes work on it, so ask again; 'raftctl table copies TABLE' shows the copies";
+
+    /// <summary>How long one request waits for the copies. No other change of the members can be made meanwhile.</summary>
+    private static readonly TimeSpan _patience = TimeSpan.FromSeconds(2);
+
+    private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
+
+    /// <inheritdoc cref="ICopyDuties.PrepareVoteChangeAsync"/>
+    public async ValueTask<string?> PrepareAsync(string node, bool isAlive, CancellationToken cancellation)
+    {
+        if (parts.Tables.Leaderless.Count == 0)
+        {
+            return null;
+        }
+
+        var all = parts.Gossip.Holders;
+        var staying = all.Nodes.Remove(node);
+        var newest = parts.Tables.Leaderless.Max(table => table.Created);
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        limit.CancelAfter(_patience);
+        var ready = isAlive ? AwaitAsync(node, CopyRequest.About(CopyQuestion.Prepare, newest), limit.Token) : Task.FromResult(true);
+
+        // Majorities overlap across one change only. So a majority must have all that was acknowledged before the last one.
+        var settled = 0;
+        await foreach (var answer in Task.WhenEach(staying.Select(other => AwaitAsync(other, CopyRequest.About(CopyQuestion.Settled, newest), limit.Token))))
+        {
+            if (await answer.ConfigureAwait(false) && ++settled > staying.Length / 2)
+            {
+                break;
+            }
+        }
+
+        var isReady = await ready.ConfigureAwait(false);
+        await limit.CancelAsync().ConfigureAwait(false);
+        return settled <= staying.Length / 2 ? $"too few copies of the tables without a leader are complete and compared since the members changed last: {Look}"
+            : isReady ? null
+            : all.Nodes.Contains(node) ? $"{node} has yet to deliver its rows of the tables without a leader: {Look}"
+            : $"{node} has yet to be filled with the rows of the tables without a leader: {Look}";
+    }
+
+    private async Task<bool> AwaitAsync(string node, CopyRequest request, CancellationToken limit)
+    {
+        try
+        {
+            while (await server.AskAsync(node, [request], limit, PeerChannel.CopyReads).ConfigureAwait(false) is null)
+            {
+                await Task.Delay(_pause, parts.Time, limit).ConfigureAwait(false);
+            }
+
+            return true;
+        }
+        catch (Exception ended) when (ended is OperationCanceledException or ObjectDisposedException)
+        {
+            return false;
+        }
+    }
+}
