@@ -71,5 +71,5 @@ internal static class Gaps
     private static bool IsFreshRead(Operation operation) => operation.Consistency == Consistency.Linearizable;
 
     private static long[] Ends(RunHistory history, Func<Operation, bool> which) =>
-        [.. history.Operations.Where(operation => operation.Outcome == Outcome.Ok && which(operation)).Select(operation => operation.End).Order()];
+        [.. history.Operations.Where(operation => operation.Outcome == Outcome.Ok && !operation.IsLeaderless && which(operation)).Select(operation => operation.End).Order()];
 }

@@ -1,5 +1,6 @@
 using RaftCluster.Chaos.Checks.Registers;
 using RaftCluster.Chaos.History;
+using RaftCluster.Chaos.Leaderless;
 
 namespace RaftCluster.Chaos.Checks;
 
@@ -63,6 +64,14 @@ internal sealed record Judgement(
         CheckOf(Workload.Lease, "leases", LeaseCheck.Judge);
         CheckOf(Workload.Table, "tables, each column", TableCheck.Judge);
         CheckOf(Workload.Copied, "linearizable without a leader", operations => RegisterCheck.Judge(operations, unjudged.Add));
+        CheckOf(Workload.AllOne, "w=all, r=1 shows the last write", operations => QuorumChecks.Regular(operations, history.Faults));
+        CheckOf(Workload.OneAll, "w=1, r=all shows the latest time", operations => QuorumChecks.Latest(operations, history.Faults));
+        CheckOf(Workload.OneOne, "w=1, r=1 ends with the latest time", operations => QuorumChecks.Latest(operations, history.Faults));
+        CheckOf(Workload.Recorded, "recorded versions stay until replaced", operations => QuorumChecks.Recorded(operations, history.Faults));
+        CheckOf(Workload.Deleted, "deleted rows stay deleted", operations => RegisterCheck.Judge(operations, unjudged.Add));
+        var sides = QuorumChecks.InPartitions(history);
+        Check("both sides go on with w=1", sides.Sum(side => side.Length), QuorumChecks.GoOn(sides));
+        Check("copies become equal", Workload.Leaderless.Count(table => history.Of(table).Any()), (history.End?.Violations ?? []).Where(IsOfCopies).Select(Ended));
         Check(
             "backups, restored",
             all.Count(operation => operation is { Workload: Workload.Backup, Kind: OperationKind.Save, Outcome: Outcome.Ok }),
@@ -70,7 +79,7 @@ internal sealed record Judgement(
         Check("the feed is the log", history.Feed.Count, FeedCheck.Judge(history.Feed, all));
         Check("recovery in time", history.Faults.Count, Gaps.Judge(history));
         Check("answers say what became of a write", all.Count, all.Where(operation => operation.Outcome == Outcome.Dishonest).Select(Dishonest));
-        Check("disks and ends of nodes", history.Run?.Nodes.Count ?? 0, (history.End?.Violations ?? []).Where(violation => !IsOfBackups(violation)).Select(Ended));
+        Check("disks and ends of nodes", history.Run?.Nodes.Count ?? 0, (history.End?.Violations ?? []).Where(violation => !IsOfBackups(violation) && !IsOfCopies(violation)).Select(Ended));
         return new Judgement(violations, unjudged, checks);
     }
 
@@ -79,6 +88,8 @@ internal sealed record Judgement(
         { Evidence = [operation] };
 
     private static bool IsOfBackups(EndViolation violation) => violation.Promise == nameof(Promise.BackupsRestore);
+
+    private static bool IsOfCopies(EndViolation violation) => violation.Promise == nameof(Promise.CopiesConverge);
 
     private static Violation Ended(EndViolation violation) => new(
         Enum.Parse<Promise>(violation.Promise), violation.Subject, violation.Expected, violation.Found);

@@ -64,6 +64,12 @@ internal enum Promise
 
     /// <summary>Writes and reads go on in time once a majority can.</summary>
     RecoveryIsBounded,
+
+    /// <summary>The copies of a table without a leader become complete and equal.</summary>
+    CopiesConverge,
+
+    /// <summary>With w=1 both sides of a partition take writes.</summary>
+    BothSidesGoOn,
 }
 
 /// <summary>A promise that was broken.</summary>

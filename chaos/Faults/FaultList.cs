@@ -1,3 +1,4 @@
+using RaftCluster.Chaos.Leaderless;
 using RaftCluster.Chaos.Network;
 
 namespace RaftCluster.Chaos.Faults;
@@ -39,6 +40,9 @@ internal static class FaultList
         new MembershipFault("membership", "a fresh node joins and gets a vote; a member is removed and joins anew with an empty disk; the fresh one goes"),
         new CompactFault("compact", "old history is dropped"),
         new BitRotFault("bit-rot", "bits of a stopped node's log and rows turn"),
+        new LostDiskFault("lose-disk", "a node comes back with an empty data folder", isWhole: true),
+        new LostDiskFault("lose-copy", "a node comes back without its copy of the tables without a leader, and is cut off at first", isWhole: false),
+        new LateCopyFault("late-copy", "frames between copies arrive when their rows are deleted and forgotten"),
         new ClockFault("clock", "a node's wall clock jumps by up to 12 s, and back"),
         new ClockFault("clock-leader", "the leader's wall clock is days off, ahead or behind, and right again", ofLeader: true),
         new CrashAtCallFault("crash-at-call", "SIGKILL of a node right before a certain write, sync or rename of its log or rows, and a restart"),

@@ -53,7 +53,7 @@ internal sealed class Journal : IDisposable
             if (record is Operation operation)
             {
                 record = operation with { Id = ++_ids };
-                if (operation is { Outcome: Outcome.Ok, Consistency: null })
+                if (operation is { Outcome: Outcome.Ok, Consistency: null, IsLeaderless: false })
                 {
                     Interlocked.Increment(ref _acknowledged);
                 }

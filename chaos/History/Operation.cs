@@ -30,7 +30,7 @@ internal sealed record Operation : HistoryRecord
     /// <summary>What was to be written; null for nothing, or for a deletion.</summary>
     public string? Value { get; init; }
 
-    /// <summary>Of a compare-and-set: what was to be there before; null for no row.</summary>
+    /// <summary>Of a compare-and-set: what was to be there before; null for no row. Of a write with a context: the versions that it replaces.</summary>
     public string? Expected { get; init; }
 
     /// <summary>Of a list of a table's rows: which of them.</summary>
@@ -74,6 +74,16 @@ internal sealed record Operation : HistoryRecord
 
     /// <summary>Whether the answer was one that had been given before.</summary>
     public bool? Replayed { get; init; }
+
+    /// <summary>Without a leader: the copies that it asked for, as <c>w=1</c>.</summary>
+    public string? Quorum { get; init; }
+
+    /// <summary>Without a leader: how many disks had the write when it was answered.</summary>
+    public int? Copies { get; init; }
+
+    /// <summary>Whether it needed no leader, so that its success says nothing of Raft.</summary>
+    [JsonIgnore]
+    public bool IsLeaderless => History.Workload.Leaderless.Contains(Workload);
 
     /// <summary>Why it failed, or is unknown.</summary>
     public string? Error { get; init; }

@@ -30,12 +30,30 @@ internal static class Workload
     /// <summary>Rows of a table, with typed columns.</summary>
     public const string Table = "table";
 
-    /// <summary>Rows of a table without a leader.</summary>
+    /// <summary>Rows of a table without a leader, with majorities.</summary>
     public const string Copied = "copied";
+
+    /// <summary>Such rows, written to all copies and read from one.</summary>
+    public const string AllOne = "all-one";
+
+    /// <summary>Such rows, written to one copy and read from all.</summary>
+    public const string OneAll = "one-all";
+
+    /// <summary>Such rows, written to one copy or sloppily, and read from one.</summary>
+    public const string OneOne = "one-one";
+
+    /// <summary>Such rows whose conflicts are recorded.</summary>
+    public const string Recorded = "recorded";
+
+    /// <summary>Such rows that are deleted soon, and must stay so.</summary>
+    public const string Deleted = "deleted";
 
     /// <summary>Backups, and what was in them.</summary>
     public const string Backup = "backup";
 
     /// <summary>Long rows that are written over and over, for logs to grow; nobody reads them.</summary>
     public const string Filler = "filler";
+
+    /// <summary>The workloads that need no leader. Each has a table of its name.</summary>
+    public static readonly IReadOnlyList<string> Leaderless = [Copied, AllOne, OneAll, OneOne, Recorded, Deleted];
 }

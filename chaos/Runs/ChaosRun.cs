@@ -223,6 +223,8 @@ internal sealed class ChaosRun : IAsyncDisposable
                 environment[NodeShim.RoutesVariable] = doors.RoutesOf(member.Id);
             }
 
+            // Tombstones are forgotten within a run. An older program would refuse the option on its command line.
+            environment["RAFT_COMPARE_EVERY"] = "2s";
             if (options.Mutant is { } mutant)
             {
                 environment["RAFTCLUSTER_MUTANT"] = mutant;

@@ -1,6 +1,7 @@
 using RaftCluster.Chaos.Checks;
 using RaftCluster.Chaos.Cluster;
 using RaftCluster.Chaos.Faults;
+using RaftCluster.Chaos.Leaderless;
 using RaftCluster.Chaos.Workloads;
 
 namespace RaftCluster.Chaos.Runs;
@@ -19,6 +20,8 @@ internal sealed class Ending(FaultContext context, Load load, ClientWorld world)
     {
         tell("waiting for leases to end");
         await AuditAsync();
+        tell("comparing copies");
+        await CopyAudit.RunAllAsync(context);
         tell("comparing nodes");
         if (await ConvergeAsync() is not { } agreed)
         {

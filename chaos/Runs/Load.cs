@@ -1,3 +1,5 @@
+using RaftCluster.Chaos.History;
+using RaftCluster.Chaos.Leaderless;
 using RaftCluster.Chaos.Workloads;
 
 namespace RaftCluster.Chaos.Runs;
@@ -10,6 +12,7 @@ internal sealed class Load : IDisposable
     private const int Appends = 60;
     private const int TableOperations = 500;
     private const int CopiedOperations = 300;
+    private const int QuorumOperations = 20;
 
     private readonly List<Client> _clients = [];
     private readonly CancellationTokenSource _end = new();
@@ -39,6 +42,13 @@ internal sealed class Load : IDisposable
             _clients.AddRange(TableClient.Columns.Select(column => new TableClient(world, Next(), table, column)));
             var copied = new Generation($"copied.{group}", CopiedOperations);
             _clients.AddRange(Enumerable.Range(0, 3).Select(_ => new CopiedRowClient(world, Next(), copied)));
+            Generation Rows(string workload) => new($"{workload}.{group}", QuorumOperations);
+            var everywhere = Rows(Workload.AllOne);
+            _clients.AddRange(Enumerable.Range(0, 2).Select(_ => new QuorumClient(world, Next(), Workload.AllOne, everywhere, "r=1", "w=all")));
+            _clients.Add(new QuorumClient(world, Next(), Workload.OneAll, Rows(Workload.OneAll), CopyClient.FromAll, CopyClient.ToOne));
+            _clients.Add(new QuorumClient(world, Next(), Workload.OneOne, Rows(Workload.OneOne), "r=1", CopyClient.ToOne, CopyClient.ToOne, "sloppy=true"));
+            _clients.Add(new VersionsClient(world, Next()));
+            _clients.Add(new DeletingClient(world, Next(), group));
             _clients.Add(new LeaseClient(world, Next(), group + 1));
         }
 
@@ -59,9 +69,9 @@ internal sealed class Load : IDisposable
     public async Task BeginAsync()
     {
         await TableClient.DefineAsync(_world);
-        if (!await CopiedRowClient.DefineAsync(_world))
+        if (!await CopyClient.DefineAsync(_world))
         {
-            _clients.RemoveAll(client => client is CopiedRowClient);
+            _clients.RemoveAll(client => client is CopyClient);
         }
 
         await _teller.OpenAsync();

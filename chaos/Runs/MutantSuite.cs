@@ -35,9 +35,12 @@ internal static class MutantSuite
         new("serve-after-disk-error", "disk-error", "a disk error is passed over"),
         new("apply-with-local-clock", "clock", "entries are applied at the time of the node's own clock"),
         new("stamp-without-asking", "clock", "without a leader, writes take the node's own time, whatever the copies have"),
-        new("read-without-write-back", "halves,isolate-leader,kill-follower", "without a leader, reads leave copies unequal"),
-        new("incomplete-copy-answers", "membership", "a copy without a leader answers before the others have filled it"),
+        new("read-without-write-back", "delay,loss", "without a leader, reads leave copies unequal"),
+        new("incomplete-copy-answers", "lose-copy", "a copy without a leader answers before the others have filled it"),
         new("hints-count-as-disks", "kill-majority,halves", "without a leader, copies that did not answer count as disks"),
+        new("origin-outlives-store", "lose-copy", "a copy that lost its disk stamps with the id of that disk"),
+        new("accept-frame-from-the-past", "late-copy", "a copy takes a record that is older than a forgotten tombstone"),
+        new("forget-deletes-while-away", "snapshot,kill-follower", "tombstones are forgotten while a member is away"),
     ];
 
     /// <summary>Makes the command.</summary>

@@ -17,6 +17,12 @@ public sealed record ReadOptions
     /// <summary>How long to try; null for the client's <see cref="RaftClusterOptions.Patience"/>.</summary>
     public TimeSpan? Patience { get; init; }
 
+    /// <summary>In a table without a leader: how many copies must answer; null for what the table says.</summary>
+    public Quorum? R { get; init; }
+
+    /// <summary>In a table without a leader: whether fewer copies are enough when the others are out of reach; null for what the table says.</summary>
+    public bool? Sloppy { get; init; }
+
     internal static ReadOptions Default { get; } = new();
 }
 
@@ -46,6 +52,15 @@ public sealed record WriteOptions
 
     /// <summary>How long to try; null for the client's <see cref="RaftClusterOptions.Patience"/>.</summary>
     public TimeSpan? Patience { get; init; }
+
+    /// <summary>In a table without a leader: how many disks must have the write; null for what the table says.</summary>
+    public Quorum? W { get; init; }
+
+    /// <summary>In a table without a leader: whether fewer copies are enough when the others are out of reach; null for what the table says.</summary>
+    public bool? Sloppy { get; init; }
+
+    /// <summary>In a table that records conflicts: the context of the versions that the write replaces, as <see cref="Row.Context"/>; null for none.</summary>
+    public string? Resolve { get; init; }
 
     internal static WriteOptions Default { get; } = new();
 }

@@ -21,6 +21,12 @@ public sealed record Row(
     /// <summary>The lease it goes away with; null when there is none, or from <c>GetAsync</c>, whose answer does not carry it.</summary>
     public long? Lease { get; init; }
 
+    /// <summary>The <see cref="WriteOptions.Resolve"/> that replaces this version. Null in a list, while other versions are open, or if the table needs none.</summary>
+    public string? Context { get; init; }
+
+    /// <summary>How many other versions are open, which <see cref="RaftClusterClient.Conflicts"/> shows. It is 0 in a list.</summary>
+    public int Conflicts { get; init; }
+
     /// <summary>The value as text.</summary>
     public string Text => System.Text.Encoding.UTF8.GetString(Value.Span);
 
@@ -30,7 +36,7 @@ public sealed record Row(
     public T As<T>(JsonTypeInfo<T> type) =>
         JsonSerializer.Deserialize(Value.Span, type) ?? throw new JsonException($"The row '{Key}' is JSON null.");
 
-    internal Row<T> Typed<T>(JsonTypeInfo<T> type) => new(Key, As(type), Revision, Version, Created) { Lease = Lease };
+    internal Row<T> Typed<T>(JsonTypeInfo<T> type) => new(Key, As(type), Revision, Version, Created) { Lease = Lease, Context = Context, Conflicts = Conflicts };
 }
 
 /// <summary>A row whose value was read as <typeparamref name="T"/>.</summary>
@@ -43,6 +49,12 @@ public sealed record Row<T>(string Key, T Value, long Revision, long Version, lo
 {
     /// <summary>The lease it goes away with; null when there is none, or from <c>GetAsync</c>, whose answer does not carry it.</summary>
     public long? Lease { get; init; }
+
+    /// <summary>The <see cref="WriteOptions.Resolve"/> that replaces this version. Null in a list, while other versions are open, or if the table needs none.</summary>
+    public string? Context { get; init; }
+
+    /// <summary>How many other versions are open, which <see cref="RaftClusterClient.Conflicts"/> shows. It is 0 in a list.</summary>
+    public int Conflicts { get; init; }
 }
 
 /// <summary>Who answered, and from which position in history.</summary>

@@ -10,6 +10,12 @@ public abstract record PutResult
     /// <summary>Whether this is the kept answer of an earlier attempt with the same idempotency key.</summary>
     public bool Replayed { get; init; }
 
+    /// <summary>In a table without a leader: how many disks have the write, which for a sloppy one may be fewer than asked for. Otherwise null.</summary>
+    public CopyCount? Copies { get; init; }
+
+    /// <inheritdoc cref="Row.Context"/>
+    public string? Context { get; init; }
+
     /// <summary>The row was written.</summary>
     /// <param name="Revision">The revision of the write.</param>
     /// <param name="Version">How often the row was written since it was made.</param>
@@ -35,6 +41,9 @@ public sealed record InsertResult(string Key, long Revision, long Version)
 {
     /// <summary>Whether this is the kept answer of an earlier attempt with the same idempotency key.</summary>
     public bool Replayed { get; init; }
+
+    /// <summary>In a table without a leader: how many disks have the write, which for a sloppy one may be fewer than asked for. Otherwise null.</summary>
+    public CopyCount? Copies { get; init; }
 }
 
 /// <summary>What a delete did.</summary>
@@ -46,6 +55,9 @@ public abstract record DeleteResult
 
     /// <summary>Whether this is the kept answer of an earlier attempt with the same idempotency key.</summary>
     public bool Replayed { get; init; }
+
+    /// <summary>In a table without a leader: how many disks have the write, which for a sloppy one may be fewer than asked for. Otherwise null.</summary>
+    public CopyCount? Copies { get; init; }
 
     /// <summary>The row, or the rows of a prefix, were removed.</summary>
     /// <param name="Revision">The revision of the delete.</param>

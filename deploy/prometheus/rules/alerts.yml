@@ -178,6 +178,22 @@ groups:
         annotations:
           summary: 'more than one in twenty requests to {{ $labels.job }} fails'
           runbook: docs/runbooks/RaftClusterHighErrorRate.md
+      - alert: RaftClusterCopyIncomplete
+        expr: 'raftcluster_leaderless_incomplete_tables > 0'
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} has an incomplete copy of a table without a leader'
+          runbook: docs/runbooks/RaftClusterCopyIncomplete.md
+      - alert: RaftClusterCopyBehind
+        expr: 'raftcluster_leaderless_waiting_rows > 0'
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.peer }} does not take rows of tables without a leader from {{ $labels.instance }}'
+          runbook: docs/runbooks/RaftClusterCopyBehind.md
       - alert: RaftClusterOverloaded
         expr: 'sum by (job) (rate(raftcluster_proposals_total{outcome="overloaded"}[5m])) > 0'
         for: 1m

@@ -667,6 +667,57 @@ tests:
       - eval_time: 30m
         alertname: RaftClusterHighErrorRate
         exp_alerts: []
+  - name: RaftClusterCopyIncomplete fires
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_leaderless_incomplete_tables{job="raftcluster",instance="n1:8001"}'
+        values: '1x60'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterCopyIncomplete
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: 'raftcluster'
+              instance: 'n1:8001'
+            exp_annotations:
+              summary: 'n1:8001 has an incomplete copy of a table without a leader'
+              runbook: docs/runbooks/RaftClusterCopyIncomplete.md
+  - name: RaftClusterCopyIncomplete stays quiet
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_leaderless_incomplete_tables{job="raftcluster",instance="n1:8001"}'
+        values: '0x25 1x10'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterCopyIncomplete
+        exp_alerts: []
+  - name: RaftClusterCopyBehind fires
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_leaderless_waiting_rows{job="raftcluster",instance="n1:8001",peer="n2"}'
+        values: '40x60'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterCopyBehind
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: 'raftcluster'
+              instance: 'n1:8001'
+              peer: 'n2'
+            exp_annotations:
+              summary: 'n2 does not take rows of tables without a leader from n1:8001'
+              runbook: docs/runbooks/RaftClusterCopyBehind.md
+  - name: RaftClusterCopyBehind stays quiet
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_leaderless_waiting_rows{job="raftcluster",instance="n1:8001",peer="n2"}'
+        values: '0x25 40x10'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterCopyBehind
+        exp_alerts: []
   - name: RaftClusterOverloaded fires
     interval: 1m
     input_series:

@@ -36,7 +36,7 @@ internal sealed class ReadOptionsOf
     internal ReadOptions From(ParseResult parsed) => new()
     {
         Revision = parsed.GetValue(_revision),
-        Consistency = parsed.GetValue(_consistency),
+        Consistency = parsed.GetResult(_consistency) is { Implicit: false } ? parsed.GetValue(_consistency) : null,
         MaxStaleness = parsed.GetValue(_staleness),
     };
 }

@@ -14,7 +14,7 @@ internal static class WriteReport
         var line = result switch
         {
             PutResult.Written { Created: var created } written =>
-                new PutLine(key, created ? "created" : "replaced", written.Revision, written.Version, Replayed: replayed),
+                new PutLine(key, created ? "created" : "replaced", written.Revision, written.Version, Replayed: replayed, Copies: written.Copies?.ToString(), Context: written.Context),
             PutResult.Accepted => new PutLine(key, "accepted", Replayed: replayed),
             PutResult.Refused { CurrentRevision: var current } => new PutLine(key, "refused", CurrentRevision: current, Replayed: replayed),
             PutResult.NotFound => new PutLine(key, "not-found", Replayed: replayed),
@@ -39,7 +39,7 @@ internal static class WriteReport
                 return context.Fail(ExitCodes.NotFound, "not-found", $"there is no row '{key}'");
             case PutResult.Written done:
                 await SayAsync(context, string.Create(
-                    CultureInfo.InvariantCulture, $"{line.Result}, revision {done.Revision}, version {done.Version}"), result.Replayed);
+                    CultureInfo.InvariantCulture, $"{line.Result}, revision {done.Revision}, version {done.Version}{On(done.Copies)}"), result.Replayed);
                 return ExitCodes.Ok;
             default:
                 await SayAsync(context, "accepted by the leader, not replicated yet", result.Replayed);
@@ -56,7 +56,7 @@ internal static class WriteReport
         {
             var line = result switch
             {
-                DeleteResult.Deleted done => new DeleteLine(key, prefix, "deleted", done.Revision, done.Count, Replayed: replayed),
+                DeleteResult.Deleted done => new DeleteLine(key, prefix, "deleted", done.Revision, done.Count, Replayed: replayed, Copies: done.Copies?.ToString()),
                 DeleteResult.Accepted => new DeleteLine(key, prefix, "accepted", Replayed: replayed),
                 DeleteResult.NotFound => new DeleteLine(key, prefix, "not-found", Replayed: replayed),
                 DeleteResult.Refused refused =>
@@ -81,13 +81,15 @@ internal static class WriteReport
             case DeleteResult.Deleted deleted:
                 await SayAsync(context, string.Create(
                     CultureInfo.InvariantCulture,
-                    $"deleted {deleted.Count} {(deleted.Count == 1 ? "row" : "rows")}, revision {deleted.Revision}"), result.Replayed);
+                    $"deleted {deleted.Count} {(deleted.Count == 1 ? "row" : "rows")}, revision {deleted.Revision}{On(deleted.Copies)}"), result.Replayed);
                 return ExitCodes.Ok;
             default:
                 await SayAsync(context, "accepted by the leader, not replicated yet", result.Replayed);
                 return ExitCodes.Ok;
         }
     }
+
+    private static string On(CopyCount? copies) => copies is { } count ? string.Create(CultureInfo.InvariantCulture, $", on {count.Having} of {count.Total} disks") : "";
 
     /// <summary>A line about a write.</summary>
     internal static Task SayAsync(CommandContext context, string line, bool replayed) =>

@@ -18,6 +18,7 @@ internal static class NodeChecks
     internal static IEnumerable<Finding> Of(Patient patient, long? lag) =>
     [
         .. Disk(patient), .. Sync(patient), .. State(patient, lag), .. Elections(patient), .. Retention(patient), .. Certificate(patient), .. Backups(patient), .. Clock(patient),
+        .. CopyChecks.Of(patient),
     ];
 
     private static IEnumerable<Finding> Disk(Patient patient)

@@ -15,14 +15,15 @@ internal sealed record SourceLine(string? Node, string? Leader, long? Revision, 
 
 internal sealed record JsonRowLine(
     string Key, bool Found, JsonElement? Value = null, long? Revision = null, long? Created = null, long? Version = null,
-    long? Lease = null, SourceLine? Source = null);
+    long? Lease = null, SourceLine? Source = null, string? Context = null, int? Conflicts = null);
 
 internal sealed record PutLine(
-    string Key, string Result, long? Revision = null, long? Version = null, long? CurrentRevision = null, bool? Replayed = null);
+    string Key, string Result, long? Revision = null, long? Version = null, long? CurrentRevision = null, bool? Replayed = null,
+    string? Copies = null, string? Context = null);
 
 internal sealed record DeleteLine(
     string? Key, string? Prefix, string Result, long? Revision = null, long? Deleted = null, long? CurrentRevision = null,
-    bool? Replayed = null);
+    bool? Replayed = null, string? Copies = null);
 
 internal sealed record AddLine(string Key, JsonElement Value, long Revision, long Version, bool? Replayed = null);
 

@@ -39,7 +39,9 @@ internal static class RowText
         row.Created,
         row.Version,
         row.Lease,
-        source is null ? null : new SourceLine(source.Node, source.Leader, source.Revision, source.Staleness?.TotalMilliseconds));
+        source is null ? null : new SourceLine(source.Node, source.Leader, source.Revision, source.Staleness?.TotalMilliseconds),
+        row.Context,
+        row.Conflicts > 0 ? row.Conflicts : null);
 
     /// <summary>JSON as it is, with all digits of its numbers.</summary>
     internal static JsonElement Parsed(ReadOnlyMemory<byte> json)

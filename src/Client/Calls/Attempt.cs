@@ -40,5 +40,14 @@ internal sealed record AnswerHeaders(
     /// <summary>Where what was made is.</summary>
     internal string? Location { get; init; }
 
+    /// <summary>How many disks have a write of a table without a leader.</summary>
+    internal CopyCount? Copies { get; init; }
+
+    /// <summary>The context of the row's only version.</summary>
+    internal string? Context { get; init; }
+
+    /// <summary>How many other versions of the row are open.</summary>
+    internal int Conflicts { get; init; }
+
     internal Source Source => new(Node, Leader, Revision, Term, Staleness);
 }

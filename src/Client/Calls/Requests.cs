@@ -17,9 +17,12 @@ internal sealed class Requests(RaftClusterOptions options, SessionKeeper session
         return new Call(HttpMethod.Get, target)
         {
             Name = name,
-            Headers = read.MaxStaleness is { } most
-                ? [("Raft-Consistency", WireNames.Of(consistency)), ("Raft-Max-Staleness", WireNames.Of(most))]
-                : [("Raft-Consistency", WireNames.Of(consistency))],
+            Headers = Stated(
+                // Linearizable is the node's default. Stated, it would override the r of a table without a leader.
+                ("Raft-Consistency", read.Consistency is null && consistency is Consistency.Linearizable ? null : WireNames.Of(consistency)),
+                ("Raft-Max-Staleness", read.MaxStaleness is { } most ? WireNames.Of(most) : null),
+                ("Raft-R", read.R?.ToString()),
+                ("Raft-Sloppy", Switch(read.Sloppy))),
             Session = consistency is Consistency.Session ? session.Token : null,
             PrefersLeader = consistency is Consistency.Linearizable,
             AdvancesSession = consistency is Consistency.Linearizable or Consistency.Session,
@@ -45,6 +48,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionKeeper session
             headers.Add(("Raft-Fence", Header(fence)));
         }
 
+        headers.AddRange(Stated(("Raft-W", write.W?.ToString()), ("Raft-Sloppy", Switch(write.Sloppy)), ("Raft-Resolve", HeaderText.OrNone(write.Resolve, "The context"))));
         return new Call(method, target)
         {
             Name = name,
@@ -56,6 +60,19 @@ internal sealed class Requests(RaftClusterOptions options, SessionKeeper session
             Patience = write.Patience,
             IdempotencyKey = write.Idempotency.KeyOf(options.Idempotent),
         };
+    }
+
+    private static string? Switch(bool? isOn) => isOn is null ? null : isOn.Value ? "true" : "false";
+
+    private static (string, string)[] Stated(params ReadOnlySpan<(string Name, string? Value)> headers)
+    {
+        (string, string)[] stated = [];
+        foreach (var (name, value) in headers)
+        {
+            stated = value is null ? stated : [.. stated, (name, value)];
+        }
+
+        return stated;
     }
 
     private static string Header(Fence fence) => fence.ToString() is { Length: > 0 } text

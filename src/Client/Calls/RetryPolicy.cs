@@ -37,6 +37,8 @@ internal static class RetryPolicy
         (Attempt.Lost, _) => Verdict.Retry,
         (Attempt.Answered answer, _) when IsAnswer(answer) => Verdict.Done,
         (Attempt.Answered answer, CallKind.Read) => AfterRead(answer),
+        // A table without a leader keeps no idempotency keys: sent again, this would be a new write.
+        (Attempt.Answered { Problem.Code: "copies-timeout" }, _) => Verdict.Unknown,
         (Attempt.Answered answer, CallKind.Write) => AfterWrite(answer),
         // What a plain write must leave unknown, a second sending finds out.
         (Attempt.Answered answer, CallKind.RepeatableWrite) =>

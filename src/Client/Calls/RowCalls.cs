@@ -26,7 +26,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
             answer.Headers.ETag ?? throw Requests.Malformed("an ETag"),
             answer.Headers.Version ?? throw Requests.Malformed("Raft-Version"),
             Created: null);
-        return new GetResult(row, answer.Headers.Source);
+        return new GetResult(row with { Context = answer.Headers.Context, Conflicts = answer.Headers.Conflicts }, answer.Headers.Source);
     }
 
     internal async Task<PutResult> PutAsync(
@@ -74,7 +74,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         }
 
         var body = Requests.Body(answer, ClientJson.Default.InsertBody, Outcome.Applied);
-        return new InsertResult(body.Key, body.Revision, body.Version) { Replayed = answer.Headers.Replayed };
+        return new InsertResult(body.Key, body.Revision, body.Version) { Replayed = answer.Headers.Replayed, Copies = answer.Headers.Copies };
     }
 
     internal Task<DeleteResult> DeleteAsync(string key, WriteOptions? options, CancellationToken cancellation) =>
@@ -169,13 +169,13 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
 
         switch (answer.Status)
         {
-            case HttpStatusCode.Accepted:
+            case HttpStatusCode.Accepted when answer.Headers.Copies is null:
                 return new DeleteResult.Accepted { Replayed = replayed };
             case HttpStatusCode.PreconditionFailed:
                 return new DeleteResult.Refused(answer.Headers.ETag) { Replayed = replayed };
             default:
                 var body = Requests.Body(answer, ClientJson.Default.DeleteBody, Outcome.Applied);
-                return new DeleteResult.Deleted(body.Revision, body.Count) { Replayed = replayed };
+                return new DeleteResult.Deleted(body.Revision, body.Count) { Replayed = replayed, Copies = answer.Headers.Copies };
         }
     }
 
@@ -185,7 +185,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
     /// </summary>
     private bool MayShare(WriteOptions options) => dispatcher.Options.GatherWrites && name == "kv" && options is
     {
-        Durability: Durability.Quorum, TimeToLive: null, Lease: null, Fences.IsDefaultOrEmpty: true,
+        Durability: Durability.Quorum, TimeToLive: null, Lease: null, Fences.IsDefaultOrEmpty: true, W: null, Sloppy: null, Resolve: null,
     } && options.When == Precondition.None && !options.Idempotency.IsGiven;
 
     private static PutResult Written(Attempt.Answered answer)
@@ -193,7 +193,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         var replayed = answer.Headers.Replayed;
         switch (answer.Status)
         {
-            case HttpStatusCode.Accepted:
+            case HttpStatusCode.Accepted when answer.Headers.Copies is null:
                 return new PutResult.Accepted { Replayed = replayed };
             case HttpStatusCode.PreconditionFailed:
                 return new PutResult.Refused(answer.Headers.ETag) { Replayed = replayed };
@@ -202,7 +202,8 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
                 throw new RaftClusterException(answer.Failure with { Outcome = Outcome.NotApplied }, endpoint: null);
             default:
                 var body = Requests.Body(answer, ClientJson.Default.PutBody, Outcome.Applied);
-                return new PutResult.Written(body.Revision, body.Version, answer.Status is HttpStatusCode.Created) { Replayed = replayed };
+                var isNew = answer.Status is HttpStatusCode.Created || (answer.Status is HttpStatusCode.Accepted && body.Version == 1);
+                return new PutResult.Written(body.Revision, body.Version, isNew) { Replayed = replayed, Copies = answer.Headers.Copies, Context = answer.Headers.Context };
         }
     }
 

@@ -52,10 +52,11 @@ public sealed record TableCopies(string Table, IReadOnlyList<TableCopy> Copies);
 /// <param name="Node">The node.</param>
 /// <param name="Answers">Whether it answered; nothing else is known of it otherwise.</param>
 /// <param name="Rows">How many rows it has.</param>
-/// <param name="Deleted">How many it remembers as removed.</param>
+/// <param name="Deleted">How many it remembers as deleted or expired.</param>
 /// <param name="Complete">Whether it has all that it ever acknowledged: otherwise the other copies are filling it, and it answers no reads.</param>
 /// <param name="Waiting">How many rows the node that was asked keeps for it.</param>
-public sealed record TableCopy(string Node, bool Answers, long? Rows = null, long? Deleted = null, bool? Complete = null, long Waiting = 0);
+/// <param name="Hash">A hash over all its records: equal copies have the same.</param>
+public sealed record TableCopy(string Node, bool Answers, long? Rows = null, long? Deleted = null, bool? Complete = null, long Waiting = 0, string? Hash = null);
 
 /// <summary>What came of comparing one node's copy of a table with the others.</summary>
 /// <param name="Table">The table's name.</param>
@@ -91,3 +92,15 @@ public enum ColumnMerge
     [JsonStringEnumMemberName("map")]
     Map,
 }
+
+/// <summary>A node's copy of all tables without a leader.</summary>
+/// <param name="Incomplete">How many of the tables the others have yet to fill.</param>
+/// <param name="CompareEveryMs">How often it compares them, in milliseconds.</param>
+/// <param name="Peers">The other voters.</param>
+public sealed record CopiesInfo(int Incomplete, double CompareEveryMs, IReadOnlyList<CopyPeerInfo> Peers);
+
+/// <summary>Another voter's copy, as a node sees it.</summary>
+/// <param name="Node">The voter.</param>
+/// <param name="Hints">How many rows wait for it.</param>
+/// <param name="ComparedAgoMs">The time since the last whole comparison with it, in milliseconds.</param>
+public sealed record CopyPeerInfo(string Node, long Hints, double ComparedAgoMs);

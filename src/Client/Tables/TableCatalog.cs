@@ -160,10 +160,19 @@ public sealed class TableCatalog
     /// <param name="name">The table's name.</param>
     /// <param name="cancellation">Gives up.</param>
     /// <exception cref="RaftClusterException">There is no such table, or it has a leader.</exception>
-    public async Task<ComparedCopies> CompareAsync(string name, CancellationToken cancellation = default)
+    public Task<ComparedCopies> CompareAsync(string name, CancellationToken cancellation = default) => CompareAsync(name, "", cancellation);
+
+    /// <summary>
+    /// Makes the copies that answer equal, and declares them complete. This is for a table that answers no reads because a majority of its
+    /// disks were lost: writes that only those had are gone.
+    /// </summary>
+    /// <inheritdoc cref="CompareAsync(string, CancellationToken)"/>
+    public Task<ComparedCopies> AcceptLossAsync(string name, CancellationToken cancellation = default) => CompareAsync(name, "?accept-loss=true", cancellation);
+
+    private async Task<ComparedCopies> CompareAsync(string name, string query, CancellationToken cancellation)
     {
         var answer = await _dispatcher.SendAsync(
-            _requests.Write("table.compare", HttpMethod.Post, $"{Path}/{KeyPath.Encode(name)}/copies", default, WriteOptions.Default), cancellation);
+            _requests.Write("table.compare", HttpMethod.Post, $"{Path}/{KeyPath.Encode(name)}/copies{query}", default, new WriteOptions { Idempotency = Idempotency.None }), cancellation);
         return answer.Status is HttpStatusCode.NotFound
             ? throw new RaftClusterException(answer.Failure, endpoint: null)
             : Requests.Body(answer, ClientJson.Default.ComparedCopies);

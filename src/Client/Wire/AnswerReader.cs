@@ -53,6 +53,9 @@ internal static class AnswerReader
         {
             Replayed = First(headers, "Raft-Replayed") == "true",
             Location = First(headers, "Location"),
+            Copies = CopyCount.Read(First(headers, "Raft-Copies")),
+            Context = First(headers, "Raft-Context"),
+            Conflicts = int.CreateSaturating(Number(First(headers, "Raft-Conflicts")) ?? 0),
         };
     }
 

@@ -27,7 +27,7 @@ internal sealed partial class PeerServer(
     private readonly ConcurrentDictionary<string, string> _refused = new();
 #if CHAOS
     // The guard that lets no old request in is taken away with the one in the log.
-    private readonly bool _hearsOld = StateMachine.Mutant.Is(StateMachine.Mutant.TruncateOnRepeat);
+    private readonly bool _hearsOld = StateMachine.Mutant.Is(StateMachine.Mutant.TruncateOnRepeat) || StateMachine.Mutant.Is(StateMachine.Mutant.AcceptFrameFromThePast);
 #endif
     private RaftNode? _raft;
     private IPeerDuties? _duties;

@@ -176,7 +176,7 @@ public sealed class ApiServer : IAsyncDisposable
             new ConsensusCollector(options, api.History, api.Consensus, metrics.Consensus),
             new StoreCollector(options, api.Store),
             new ConnectionsCollector(connections),
-            new LeaderlessCollector(api.Leaderless),
+            new LeaderlessCollector(api.Leaderless, api.Consensus, options.Node),
             new SitesCollector(() => api.Sites, api.Store, api.Leaderless),
             new ServingCollector(options, api.Health, api.Freshness, api.Feeds, api.Backups));
         if (api.Space is { } space)

@@ -32,6 +32,7 @@ internal static class NodeView
             WriteProgram(json, api);
             WriteMeasures(json, api);
             WriteHistory(json, api);
+            Leaderless.TableCopies.WriteSummary(json, api);
             WriteSettings(json, api.Options);
             json.WriteEndObject();
         }

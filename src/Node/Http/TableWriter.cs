@@ -26,7 +26,8 @@ internal static class TableWriter
     {
         json.WriteStartObject();
         WriteMembers(json, table);
-        if (size is { } holds)
+        // Only the copies of a table without a leader know its size.
+        if (size is { } holds && table.Definition.Leaderless is null)
         {
             json.WriteNumber("rows", holds.Rows);
             json.WriteNumber("bytes", holds.Bytes);

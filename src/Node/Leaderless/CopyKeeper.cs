@@ -1,5 +1,4 @@
 using System.Threading.Channels;
-using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 using RaftCluster.StateMachine.Versions;

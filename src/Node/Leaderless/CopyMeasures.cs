@@ -1,4 +1,4 @@
-using RaftCluster.Node.Diagnosis;
+using RaftCluster.Node.Consensus.Telemetry;
 
 namespace RaftCluster.Node.Leaderless;
 

@@ -1,4 +1,4 @@
-using RaftCluster.Node.Api.Routing;
+using RaftCluster.Node.Routing;
 
 namespace RaftCluster.Node.Leaderless;
 

@@ -52,6 +52,8 @@ internal sealed class HolderQueue
     public HolderQueue(string to, PeerChannel channel, ICopyHolders holders, Gossip gossip, TimeProvider time)
     {
         (_to, _channel, _holders, _gossip, _time) = (to, channel, holders, gossip, time);
+        // The timers outlive the request that came first, and must not keep its trace.
+        using var detached = ExecutionContext.SuppressFlow();
         _starter = time.CreateTimer(_ => Start(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         _watch = time.CreateTimer(_ => TellDelay(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }

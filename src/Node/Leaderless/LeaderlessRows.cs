@@ -18,12 +18,16 @@ internal sealed class LeaderlessRows(CopyParts parts, Quorums quorums, Transitio
     public async ValueTask<RowOutcome> ReadAsync(Table table, byte[] key, RowTerms terms, CancellationToken cancellation)
     {
         var (place, copy) = (CopyKey.Of(table.Created, key), await parts.Own.OpenAsync(table.Created).ConfigureAwait(false));
-        if (terms.Check(parts.Gossip.Holders) is { } beyond)
+        var all = parts.Gossip.Holders;
+        if (terms.Check(all) is { } beyond)
         {
             return parts.Measures.Count(beyond);
         }
 
-        var gathered = await quorums.GatherAsync(copy, place, terms.In(table), isWrite: false, cancellation).ConfigureAwait(false);
+        // A leaving voter may be the last to hear that it has lost its vote, and gets no more writes.
+        terms = terms.In(table);
+        terms = terms.R == 1 && all.Own >= 0 && transition.IsWanted(all) ? new RowTerms(R: 2, Sloppy: true) : terms;
+        var gathered = await quorums.GatherAsync(copy, place, terms, isWrite: false, cancellation).ConfigureAwait(false);
         return parts.Measures.Count(
             TooFew(gathered.Answered, gathered.Quorum) ?? await RepairAsync(copy, place, gathered, cancellation).ConfigureAwait(false) ?? Show(table, place, gathered.Merged));
     }

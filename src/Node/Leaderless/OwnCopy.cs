@@ -1,7 +1,7 @@
-using RaftCluster.Node.Api.Routing;
 using RaftCluster.Node.Backups;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Routing;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Leaderless;

@@ -1,9 +1,10 @@
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Leaderless;
 
 namespace RaftCluster.Node.Metrics;
 
 /// <summary>Tables without a leader: what the other copies lack, and what was repaired.</summary>
-internal sealed class LeaderlessCollector(LeaderlessNode? node) : ICollector
+internal sealed class LeaderlessCollector(LeaderlessNode? node, IConsensus consensus, string self) : ICollector
 {
     /// <inheritdoc/>
     public ValueTask CollectAsync(Sheet sheet, CancellationToken cancellation)
@@ -11,16 +12,11 @@ internal sealed class LeaderlessCollector(LeaderlessNode? node) : ICollector
         sheet.Set(Series.LeaderlessTables, node?.Tables.Leaderless.Count ?? 0);
         sheet.Set(Series.LeaderlessIncomplete, node?.Incomplete ?? 0);
         sheet.Set(Series.LeaderlessTombstones, node?.Sweep.Kept ?? 0);
-        var waiting = node?.Waiting ?? new Dictionary<string, int>();
-        foreach (var (peer, age) in node?.Compared ?? [])
+        var (waiting, compared) = (node?.Waiting, node?.Compared.ToDictionary());
+        foreach (var peer in consensus.Status.Members.Select(member => member.Member.Id).Where(id => id != self))
         {
-            sheet.Set(Series.LeaderlessCompared, age.TotalSeconds, peer);
-            sheet.Set(Series.LeaderlessWaiting, 0, peer);
-        }
-
-        foreach (var (peer, rows) in waiting)
-        {
-            sheet.Set(Series.LeaderlessWaiting, rows, peer);
+            sheet.Set(Series.LeaderlessCompared, compared?.GetValueOrDefault(peer).TotalSeconds ?? 0, peer);
+            sheet.Set(Series.LeaderlessWaiting, waiting?.GetValueOrDefault(peer) ?? 0, peer);
         }
 
         var measures = node?.Measures ?? new CopyMeasures();

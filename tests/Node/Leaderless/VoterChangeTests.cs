@@ -40,6 +40,10 @@ public sealed class VoterChangeTests
         await copies[1].PrepareAsync("n3");
         Assert.Equal("1", await copies[2].ValueAsync("42", One));
         Assert.InRange(Assert.IsType<RowOutcome.Written>(await copies[3].PutAsync("43", "2", One)).Copies.Having, 2, 3);
+
+        copies.SetVoters([1, 2], told: [1, 2]);
+        await copies[1].PutAsync("44", "3", new RowTerms(W: RowTerms.All));
+        Assert.Equal("3", await copies[3].ValueAsync("44", One));
     }
 
     [Fact]

@@ -31,14 +31,21 @@ internal static class CopiesCommand
     internal static Command Compare(Terminal terminal, GlobalOptions globals)
     {
         var name = Name();
+        var acceptsLoss = new Option<bool>("--accept-loss")
+        {
+            Description = "Declares the copies complete afterwards. Use it when a majority of the disks were lost: writes that only those had are gone.",
+        };
         var command = new Command(
             "compare", "Compares a node's copy of a table without a leader with the others, and has each get what it lacks. Nodes do so themselves once an hour.")
         {
-            name,
+            name, acceptsLoss,
         };
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
-            var compared = await client.Tables.CompareAsync(context.Parsed.GetRequiredValue(name), context.Cancellation);
+            var table = context.Parsed.GetRequiredValue(name);
+            var compared = await (context.Parsed.GetValue(acceptsLoss)
+                ? client.Tables.AcceptLossAsync(table, context.Cancellation)
+                : client.Tables.CompareAsync(table, context.Cancellation));
             foreach (var copy in compared.Compared)
             {
                 await terminal.Out.WriteLineAsync(context.Json
@@ -84,7 +91,7 @@ internal static class CopiesCommand
     private static string Say(TableCopy copy) => copy.Answers
         ? string.Create(
             CultureInfo.InvariantCulture,
-            $"{copy.Rows} rows, {copy.Deleted} removed{(copy.Complete == false ? ", is being filled by the others" : "")}{(copy.Waiting > 0 ? $", {copy.Waiting} on their way" : "")}")
+            $"{copy.Rows} rows, {copy.Deleted} removed, hash {copy.Hash}{(copy.Complete == false ? ", is being filled by the others" : "")}{(copy.Waiting > 0 ? $", {copy.Waiting} on their way" : "")}")
         : string.Create(CultureInfo.InvariantCulture, $"does not answer{(copy.Waiting > 0 ? $", {copy.Waiting} rows wait for it" : "")}");
 
     private static Argument<string> Name() => new("name") { Description = "The table's name." };

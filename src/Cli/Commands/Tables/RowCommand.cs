@@ -26,11 +26,11 @@ internal static class RowCommand
     {
         var (table, key) = (TableName(), Key());
         var command = new Command("get", "Prints a row's JSON; with --json also its revision and version.") { table, key };
-        var read = new ReadOptionsOf(command);
+        var (read, quorum) = (new ReadOptionsOf(command), new QuorumOptionsOf(command, writes: false));
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
             var name = context.Parsed.GetRequiredValue(key);
-            var (row, source) = await Rows(context, client, table).GetAsync(name, read.From(context.Parsed), context.Cancellation);
+            var (row, source) = await Rows(context, client, table).GetAsync(name, quorum.Onto(read.From(context.Parsed), context.Parsed), context.Cancellation);
             if (context.Json)
             {
                 var line = row is null ? new JsonRowLine(name, Found: false) : RowText.JsonLine(row, withValue: true, source);
@@ -40,7 +40,7 @@ internal static class RowCommand
 
             if (row is null)
             {
-                var other = await OtherForm.FindAsync(name, async form => (await Rows(context, client, table).GetAsync(form, read.From(context.Parsed), context.Cancellation)).Row is not null);
+                var other = await OtherForm.FindAsync(name, async form => (await Rows(context, client, table).GetAsync(form, quorum.Onto(read.From(context.Parsed), context.Parsed), context.Cancellation)).Row is not null);
                 return context.Fail(ExitCodes.NotFound, "not-found", $"there is no row '{name}'", other);
             }
 
@@ -57,11 +57,11 @@ internal static class RowCommand
         {
             Description = "The row expires after this time, as 30s.",
             HelpName = "time",
-            CustomParser = result => Durations.Parse(result),
+            CustomParser = result => Durations.ParseAge(result),
         };
         var lease = new Option<long?>("--lease") { Description = "The row disappears with this lease.", HelpName = "id" };
         var command = new Command("put", "Writes a row, whole.") { table, key, value, ttl, lease };
-        var write = new WriteOptionsOf(command);
+        var (write, quorum) = (new WriteOptionsOf(command), new QuorumOptionsOf(command, writes: true, replaces: true));
         command.Validators.Add(result =>
         {
             if (result.GetResult(ttl) is not null && result.GetResult(lease) is not null)
@@ -73,7 +73,7 @@ internal static class RowCommand
         {
             var name = context.Parsed.GetRequiredValue(key);
             var json = await JsonAsync(context, value, "the row");
-            var options = write.From(context) with
+            var options = quorum.Onto(write.From(context), context.Parsed) with
             {
                 TimeToLive = context.Parsed.GetValue(ttl),
                 Lease = context.Parsed.GetValue(lease),
@@ -104,11 +104,11 @@ internal static class RowCommand
     {
         var (table, value) = (TableName(), InputValue.Argument("json", "The row, a JSON object"));
         var command = new Command("insert", "Writes a new row and prints the key that was made for it.") { table, value };
-        var write = new WriteOptionsOf(command, conditions: false);
+        var (write, quorum) = (new WriteOptionsOf(command, conditions: false), new QuorumOptionsOf(command, writes: true));
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
             var json = await JsonAsync(context, value, "the row");
-            var result = await Rows(context, client, table).InsertAsync(json, write.From(context), context.Cancellation);
+            var result = await Rows(context, client, table).InsertAsync(json, quorum.Onto(write.From(context), context.Parsed), context.Cancellation);
             context.Outcome = Outcome.Applied;
             await terminal.Out.WriteLineAsync(context.Json
                 ? JsonSerializer.Serialize(
@@ -124,11 +124,11 @@ internal static class RowCommand
     {
         var (table, key) = (TableName(), Key());
         var command = new Command("delete", "Removes a row.") { table, key };
-        var write = new WriteOptionsOf(command);
+        var (write, quorum) = (new WriteOptionsOf(command), new QuorumOptionsOf(command, writes: true, replaces: true));
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
             var name = context.Parsed.GetRequiredValue(key);
-            var options = write.From(context);
+            var options = quorum.Onto(write.From(context), context.Parsed);
             var result = await Rows(context, client, table).DeleteAsync(name, options, context.Cancellation);
             return await WriteReport.DeleteAsync(context, name, prefix: null, options, result);
         }));
@@ -147,11 +147,11 @@ internal static class RowCommand
         };
         var command = new Command("list", "Lists rows: a table on a terminal, tab separated lines in a pipe, NDJSON with --json.") { table, where };
         var range = new RangeOptionsOf(command);
-        var read = new ReadOptionsOf(command);
+        var (read, quorum) = (new ReadOptionsOf(command), new QuorumOptionsOf(command, writes: false));
         command.SetAction(CommandContext.ClientAction(terminal, globals, (context, client) =>
         {
             var query = range.From(context.Parsed) with { Where = [.. context.Parsed.GetValue(where) ?? []] };
-            var options = read.From(context.Parsed);
+            var options = quorum.Onto(read.From(context.Parsed), context.Parsed);
             var rows = Rows(context, client, table);
             return range.Counts(context.Parsed)
                 ? Listing.CountAsync(context, rows.CountAsync(query, options, context.Cancellation))

@@ -1,6 +1,6 @@
+using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consistency;
-using RaftCluster.Node.Http.Leases;
 using RaftCluster.Node.Leaderless;
 using RaftCluster.Node.Tables;
 
@@ -79,10 +79,12 @@ internal sealed class CopyTerms(string first)
     /// <returns>What is wrong with it; null when nothing is.</returns>
     public static Problem? ReadTtl(Call call, out long milliseconds)
     {
-        milliseconds = 0;
-        return call.Query.Take("lease") is not null
-            ? Problem.Malformed("lease", "lease is of tables with a leader; here a row goes by itself after ttl, as in ttl=30m")
-            : call.Query.Take("ttl") is { } ttl ? LeasePath.ReadTtl(ttl, out milliseconds) : null;
+        var (ttl, time) = (call.Query.Take("ttl"), TimeSpan.Zero);
+        var isSound = ttl is null || (Duration.TryParse(ttl, out time) && time >= TimeSpan.FromMilliseconds(100) && time <= TimeSpan.FromDays(365));
+        milliseconds = (long)time.TotalMilliseconds;
+        return call.Query.Take("lease") is not null ? Problem.Malformed("lease", "lease is of tables with a leader; here a row goes by itself after ttl, as in ttl=30m")
+            : isSound ? null
+            : Problem.Malformed("ttl", $"ttl is a time from 100ms to 365d, as 30m, not '{ttl}'");
     }
 
     private static int? CountOf(string value) => value switch

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text.Json;
 using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http.Leaderless;
@@ -42,6 +43,31 @@ internal static class TableCopies
 
             json.WriteEndArray();
         });
+    }
+
+    /// <summary>Writes the member <c>copies</c> of a node's report, if there is a table without a leader.</summary>
+    public static void WriteSummary(Utf8JsonWriter json, Api api)
+    {
+        if (api.Leaderless is not { Tables.Leaderless.Count: > 0, Waiting: var waiting } node)
+        {
+            return;
+        }
+
+        json.WriteStartObject("copies");
+        json.WriteNumber("incomplete", node.Incomplete);
+        json.WriteNumber("compareEveryMs", api.Options.CompareEvery.TotalMilliseconds);
+        json.WriteStartArray("peers");
+        foreach (var (peer, age) in node.Compared)
+        {
+            json.WriteStartObject();
+            json.WriteString("node", peer);
+            json.WriteNumber("hints", waiting.GetValueOrDefault(peer));
+            json.WriteNumber("comparedAgoMs", Math.Round(age.TotalMilliseconds));
+            json.WriteEndObject();
+        }
+
+        json.WriteEndArray();
+        json.WriteEndObject();
     }
 
     /// <summary>Compares now.</summary>

@@ -1,6 +1,7 @@
 // One row: its value, changed only if it is still what was shown, and what came of that.
 
 import { NoAnswer, newKey, Refusal, rowPath, rowsPath, send, whole } from './api.js';
+import { copyFields, leaderlessOf } from './copies.js';
 import { confirm } from './dialog.js';
 import { command, field, h, notice } from './dom.js';
 import { bytes, number } from './format.js';
@@ -23,10 +24,15 @@ export function mount(root, { table, key = null, isNew = false }) {
   const remove = h('button', { type: 'button', class: 'danger', onclick: askToDelete }, 'Delete');
   const reload = h('button', { type: 'button', onclick: () => load(true) }, 'Reload');
   const download = h('button', { type: 'button', onclick: keep }, 'Download');
+  // A table without a leader has no conditional writes: a write there names the versions that it replaces, if the table keeps them.
+  const copies = copyFields();
+  let [isCopied, context] = [false, null];
+  const defined = leaderlessOf(table, ending.signal).then(terms => { isCopied = copies.show(terms); });
   const form = h('form', { class: 'editor', onsubmit: event => { event.preventDefault(); write(); } },
     isNew && field('Key', name, isJson ? 'left empty, the table makes one' : null),
     !isJson && field('Content type', type),
     field(isJson ? 'Row, as JSON' : 'Value', value),
+    copies.box,
     h('div', { class: 'buttons' }, save, !isNew && [remove, reload, download], h('a', { class: 'button', href: `#/rows/${encodeURIComponent(table)}` }, 'Back to the rows')));
   root.append(h('h1', { tabindex: -1 }, isNew ? `New row of ${table}` : h('span', { class: 'key' }, key)), said, facts, form);
 
@@ -67,6 +73,10 @@ export function mount(root, { table, key = null, isNew = false }) {
         said.append(staleNotice(answer, stale));
       }
       tag = answer.headers.get('ETag');
+      context = answer.headers.get('Raft-Context');
+      if (answer.headers.has('Raft-Conflicts')) {
+        said.append(notice('warn', h('strong', {}, 'This row has other versions. '), h('a', { href: `#/conflicts/${encodeURIComponent(table)}` }, 'Resolve the conflict'), '.'));
+      }
       type.value = answer.headers.get('Content-Type') ?? '';
       describe(answer);
       fill();
@@ -106,11 +116,12 @@ export function mount(root, { table, key = null, isNew = false }) {
     }
   }
 
-  function write(condition) {
+  async function write(condition) {
+    await defined;
     const text = ends === '\n' ? value.value : value.value.replaceAll('\n', ends);
     const headers = {
       'Idempotency-Key': newKey(), 'Content-Type': isJson ? 'application/json' : type.value,
-      ...(condition ?? (isNew || tag === null ? { 'If-None-Match': '*' } : { 'If-Match': tag })),
+      ...(isCopied ? copies.headers(context) : condition ?? (isNew || tag === null ? { 'If-None-Match': '*' } : { 'If-Match': tag })),
     };
     if (isNew && isJson && name.value === '') {
       delete headers['If-None-Match'];
@@ -120,10 +131,11 @@ export function mount(root, { table, key = null, isNew = false }) {
   }
 
   async function askToDelete() {
-    if (await confirm(`Delete ${key}?`, [
+    await defined;
+    if (await confirm(`Delete ${key}?`, isCopied ? [`The row goes from all copies of ${table}. This table keeps no history.`] : [
       `The row goes from ${table} on all nodes, if it is still what is shown here (revision ${tag?.replaceAll('"', '')}).`,
       'Its history stays readable until it is compacted.'], 'Delete the row', { danger: true, run: isJson ? null : `raftctl delete ${key}` })) {
-      await change('DELETE', null, { 'Idempotency-Key': newKey(), 'If-Match': tag ?? '*' });
+      await change('DELETE', null, isCopied ? copies.headers(context) : { 'Idempotency-Key': newKey(), 'If-Match': tag ?? '*' });
     }
   }
 
@@ -131,7 +143,7 @@ export function mount(root, { table, key = null, isNew = false }) {
   async function change(method, at, headers, text) {
     form.setAttribute('aria-busy', 'true');
     try {
-      const answer = await send(method, at ?? path(), { body: text === undefined ? undefined : new Blob([text]), headers, signal: ending.signal });
+      const answer = await send(method, (at ?? path()) + (method === 'DELETE' ? '' : copies.query()), { body: text === undefined ? undefined : new Blob([text]), headers, signal: ending.signal });
       const done = JSON.parse(await whole(answer, 'text'));
       await changed(method, answer, done);
     } catch (failure) {
@@ -145,8 +157,9 @@ export function mount(root, { table, key = null, isNew = false }) {
   }
 
   async function changed(method, answer, done) {
+    const disks = isCopied ? `, on ${answer.headers.get('Raft-Copies').replace('/', ' of ')} disks` : '';
     if (method === 'DELETE') {
-      said.replaceChildren(notice('good', h('strong', {}, 'Deleted'), ` in revision ${number(done.revision)}.`));
+      said.replaceChildren(notice('good', h('strong', {}, 'Deleted'), ` in revision ${number(done.revision)}${disks}.`));
       [tag, shown] = [null, ''];
       value.value = '';
       facts.replaceChildren();
@@ -156,7 +169,7 @@ export function mount(root, { table, key = null, isNew = false }) {
       const made = answer.headers.get('Location')?.split('/rows/').at(-1);
       location.hash = linkOf(table, made === undefined ? name.value : decodeURIComponent(made));
     } else {
-      said.replaceChildren(notice('good', h('strong', {}, 'Saved'), ` as revision ${number(done.revision)}, version ${number(done.version)}.`));
+      said.replaceChildren(notice('good', h('strong', {}, 'Saved'), ` as revision ${number(done.revision)}, version ${number(done.version)}${disks}.`));
       shown = value.value;
       await load(false);
       if (document.activeElement === document.body) {
@@ -172,7 +185,7 @@ export function mount(root, { table, key = null, isNew = false }) {
     }
     if (failure instanceof NoAnswer || failure.isUnknown) {
       return notice('warn', h('p', {}, h('strong', {}, 'Nobody knows whether it was done. '), `${failure.message}. It may be done now, later or never.`),
-        h('p', {}, 'Asked again under the same name, it is done once, however often you ask.'),
+        h('p', {}, isCopied ? 'Asking again is a new write, which may replace another’s.' : 'Asked again under the same name, it is done once, however often you ask.'),
         h('div', { class: 'buttons' }, h('button', { type: 'button', onclick: again }, 'Ask again'), h('button', { type: 'button', onclick: () => load(true) }, 'Look at the row')));
     }
     const { problem } = failure;

@@ -1,6 +1,7 @@
 // The rows of a table, by prefix and page by page, in one picture.
 
 import { get, NoAnswer, Refusal, rowsPath, send, whole } from './api.js';
+import { copiesPanel } from './copies.js';
 import { command, field, h, notice } from './dom.js';
 import { bytes, duration, many, number, short } from './format.js';
 import { compact, read } from './json.js';
@@ -27,7 +28,7 @@ export async function readFreshOrLocal(path, signal) {
   try {
     return { answer: await send('GET', `${path}${join}wait=2s`, { signal }), stale: null };
   } catch (refused) {
-    if (!(refused instanceof Refusal) || !['no-leader', 'not-caught-up'].includes(refused.problem.code)) {
+    if (!(refused instanceof Refusal) || !['no-leader', 'not-caught-up', 'too-few-copies'].includes(refused.problem.code)) {
       throw refused;
     }
     return { answer: await send('GET', `${path}${join}consistency=local`, { signal }), stale: refused.problem.detail };
@@ -79,8 +80,11 @@ export function mount(root, { table = 'kv', query }) {
     try {
       const all = await get('/v1/tables?consistency=local', { signal: ending.signal });
       tables.replaceChildren(...all.items.map(each => h('option', { value: each.name },
-        each.rows === undefined ? each.name : `${each.name} (${many(each.rows, 'row')}, ${bytes(each.bytes)})`)));
+        each.leaderless ? `${each.name} (no leader)` : each.rows === undefined ? each.name : `${each.name} (${many(each.rows, 'row')}, ${bytes(each.bytes)})`)));
       tables.value = table;
+      if (all.items.some(each => each.name === table && each.leaderless)) {
+        root.append(copiesPanel(table, ending.signal));
+      }
     } catch (failure) {
       if (!ending.signal.aborted) {
         said.replaceChildren(failureNotice(failure));

@@ -1,0 +1,93 @@
+using RaftCluster.Chaos.Checks;
+using RaftCluster.Chaos.Cluster;
+using RaftCluster.Chaos.Faults;
+using RaftCluster.Chaos.Network;
+
+namespace RaftCluster.Chaos.Leaderless;
+
+/// <summary>A node loses its whole data folder, or its copy of the tables without a leader, and is cut off at first when it comes back.</summary>
+internal sealed class LostDiskFault(string name, string what, bool isWhole) : Fault(name, what)
+{
+    private static readonly TimeSpan _bound = TimeSpan.FromSeconds(90);
+    private static readonly Weather _cut = new(Cut: true);
+
+    /// <inheritdoc/>
+    public override bool TakesLong => true;
+
+    /// <inheritdoc/>
+    public override int LeastNodes => 3;
+
+    /// <inheritdoc/>
+    public override async Task RunAsync(FaultContext context, Random chance, TimeSpan hold, FaultReport report)
+    {
+        // Always the node whose bits turn: that one may find out at any time, and two lost disks of three lose writes.
+        var node = context.Rotten ?? context.Nodes[chance.Next(context.Nodes.Count)];
+        var copy = Path.Combine(context.Group.DataOf(node), "leaderless");
+        using var claim = context.Claim(node);
+        if (claim is null || !Directory.Exists(copy))
+        {
+            report.Skip($"{node.Id} is in another fault's hands, or has no copy");
+            return;
+        }
+
+        report.Meets(node.Id);
+        node.Kill();
+        await node.GoneAsync();
+        Directory.Delete(isWhole ? context.Group.DataOf(node) : copy, recursive: true);
+        report.TookEffect($"{node.Id} lost {(isWhole ? "its data folder" : "its copy")}");
+        var ways = context.Network.Ways((from, to) => !isWhole && (from == node.Id || to == node.Id));
+        await context.Network.AddAsync(ways, _cut);
+        try
+        {
+            await Restart.RunAsync(context, [node], chance, report);
+            await context.HoldAsync(hold);
+        }
+        finally
+        {
+            await context.Network.RemoveAsync(ways, _cut);
+        }
+
+        if (!await Until.IsAsync(_bound, () => IsBackAsync(context, node, chance, report)))
+        {
+            context.Violate(new Violation(Promise.CopiesConverge, node.Id, $"a copy that is filled within {_bound.TotalSeconds} s", node.End));
+        }
+    }
+
+    private static async Task<bool> IsBackAsync(FaultContext context, NodeProcess node, Random chance, FaultReport report)
+    {
+        if (node == context.Rotten && node.ExitCode == FailStops.Corrupt)
+        {
+            await Restart.RunAsync(context, [node], chance, report);
+        }
+
+        return await CopyAudit.IsCompleteAsync(node);
+    }
+}
+
+/// <summary>The frames that are under way between all nodes arrive only when the rows in them are deleted, and their tombstones forgotten.</summary>
+internal sealed class LateCopyFault(string name, string what) : Fault(name, what)
+{
+    /// <summary>A row's life and three sweeps, after the nodes have given up the old connections.</summary>
+    private static readonly TimeSpan _forgotten = TimeSpan.FromSeconds(16);
+
+    /// <inheritdoc/>
+    public override bool TakesLong => true;
+
+    /// <inheritdoc/>
+    public override int LeastNodes => 2;
+
+    /// <inheritdoc/>
+    public override string? WhyNotIn(NetworkKind network) => network == NetworkKind.Namespaces ? Weathers.OnlyProxies : null;
+
+    /// <inheritdoc/>
+    public override async Task RunAsync(FaultContext context, Random chance, TimeSpan hold, FaultReport report)
+    {
+        var held = context.Network.Ways((_, _) => true).SelectMany(way => ((DoorNetwork)context.Network).Hold(way.From, way.To)).ToList();
+        await context.HoldAsync(_forgotten);
+        held.ForEach(passage => passage.LetGo());
+        if (held.Sum(passage => passage.HeldBytes) is > 0 and var bytes)
+        {
+            report.TookEffect($"{bytes} bytes on {held.Count} connections were held for {_forgotten.TotalSeconds} s");
+        }
+    }
+}

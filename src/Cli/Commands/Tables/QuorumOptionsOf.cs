@@ -1,0 +1,61 @@
+using System.CommandLine;
+using System.CommandLine.Parsing;
+using System.Globalization;
+using RaftCluster.Client;
+
+namespace RaftCluster.Cli;
+
+/// <summary>The options of a command that reads or writes rows of a table without a leader.</summary>
+internal sealed class QuorumOptionsOf
+{
+    private readonly Option<Quorum?> _copies;
+
+    private readonly Option<bool> _sloppy = new("--sloppy")
+    {
+        Description = "In a table without a leader: goes on with fewer copies when the others are out of reach.",
+    };
+
+    private readonly Option<string?> _resolve = new("--resolve")
+    {
+        Description = "In a table that records conflicts: replaces the versions of this context, which 'row get --json' shows.",
+        HelpName = "context",
+    };
+
+    internal QuorumOptionsOf(Command command, bool writes, bool replaces = false)
+    {
+        _copies = new Option<Quorum?>(writes ? "--w" : "--r")
+        {
+            Description = $"In a table without a leader: how many {(writes ? "disks must have the write" : "copies must answer")}: a number, majority or all. Default: as the table says.",
+            HelpName = "copies",
+            CustomParser = Parse,
+        };
+        command.Add(_copies);
+        command.Add(_sloppy);
+        if (replaces)
+        {
+            command.Add(_resolve);
+        }
+    }
+
+    internal ReadOptions Onto(ReadOptions read, ParseResult parsed) => read with { R = parsed.GetValue(_copies), Sloppy = Sloppy(parsed) };
+
+    internal WriteOptions Onto(WriteOptions write, ParseResult parsed) =>
+        write with { W = parsed.GetValue(_copies), Sloppy = Sloppy(parsed), Resolve = parsed.GetValue(_resolve) };
+
+    private bool? Sloppy(ParseResult parsed) => parsed.GetResult(_sloppy) is { Implicit: false } ? parsed.GetValue(_sloppy) : null;
+
+    private static Quorum? Parse(ArgumentResult result)
+    {
+        var text = result.Tokens[0].Value;
+        Quorum? quorum = text == "all" ? Quorum.All
+            : text is "majority" or "quorum" ? Quorum.Majority
+            : int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var count) && count > 0 ? Quorum.FromInt32(count)
+            : null;
+        if (quorum is null)
+        {
+            result.AddError($"'{text}' is no number of copies; write a number from 1, majority or all.");
+        }
+
+        return quorum;
+    }
+}

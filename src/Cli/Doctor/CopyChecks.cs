@@ -1,0 +1,37 @@
+using System.Globalization;
+
+namespace RaftCluster.Cli;
+
+/// <summary>Looks at a node's copy of the tables without a leader.</summary>
+internal static class CopyChecks
+{
+    private const string Check = "copies";
+
+    /// <summary>A comparison is overdue after so many periods, and a minute.</summary>
+    private const int Periods = 3;
+
+    internal static IEnumerable<Finding> Of(Patient patient)
+    {
+        if (patient.Report?.Copies is not { } copies)
+        {
+            yield break;
+        }
+
+        yield return copies.Incomplete == 0
+            ? new Finding(Severity.Good, Check, patient.Name, "it has lost no rows of the tables without a leader")
+            : new Finding(
+                Severity.Warning, Check, patient.Name, string.Create(CultureInfo.InvariantCulture, $"its copy of {copies.Incomplete} of the tables without a leader is incomplete, and counts for no read"),
+                "Start all voters: they fill it. If a majority of the disks is lost, run 'raftctl table compare TABLE --accept-loss'.");
+        foreach (var peer in copies.Peers)
+        {
+            var isOverdue = peer.ComparedAgoMs > (Periods * copies.CompareEveryMs) + 60_000;
+            if (isOverdue || peer.Hints > 0)
+            {
+                yield return new Finding(
+                    isOverdue ? Severity.Warning : Severity.Note, Check, patient.Name,
+                    string.Create(CultureInfo.InvariantCulture, $"{peer.Hints} rows wait for {peer.Node}, with which it has not compared for {peer.ComparedAgoMs / 1000:0} s"),
+                    isOverdue ? $"Bring {peer.Node} back or remove it: no deleted row is forgotten while a member is away." : null);
+            }
+        }
+    }
+}

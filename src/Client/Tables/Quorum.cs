@@ -1,0 +1,45 @@
+using System.Globalization;
+
+namespace RaftCluster.Client;
+
+/// <summary>How many copies of a table without a leader a request must reach: a number, <see cref="Majority"/> or <see cref="All"/>.</summary>
+public readonly record struct Quorum
+{
+    private readonly string? _text;
+
+    private Quorum(string text) => _text = text;
+
+    /// <summary>More than half of the voters.</summary>
+    public static Quorum Majority => default;
+
+    /// <summary>Every voter.</summary>
+    public static Quorum All { get; } = new("all");
+
+    /// <inheritdoc cref="FromInt32"/>
+    public static implicit operator Quorum(int copies) => FromInt32(copies);
+
+    /// <summary>A number of copies.</summary>
+    /// <exception cref="ArgumentOutOfRangeException">It is below 1.</exception>
+    public static Quorum FromInt32(int copies)
+    {
+        ArgumentOutOfRangeException.ThrowIfLessThan(copies, 1);
+        return new Quorum(copies.ToString(CultureInfo.InvariantCulture));
+    }
+
+    /// <summary>The quorum as a request states it.</summary>
+    public override string ToString() => _text ?? "majority";
+}
+
+/// <summary>How many disks had a write of a table without a leader when it was answered.</summary>
+/// <param name="Having">The disks that had it.</param>
+/// <param name="Total">All copies.</param>
+public readonly record struct CopyCount(int Having, int Total)
+{
+    /// <summary>The count as <c>Raft-Copies</c> has it, as 2/3.</summary>
+    public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Having}/{Total}");
+
+    internal static CopyCount? Read(string? header) => header?.Split('/') is [var first, var second]
+        && int.TryParse(first, CultureInfo.InvariantCulture, out var having) && int.TryParse(second, CultureInfo.InvariantCulture, out var total)
+            ? new CopyCount(having, total)
+            : null;
+}

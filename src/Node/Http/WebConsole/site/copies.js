@@ -1,0 +1,71 @@
+// Tables without a leader: the quorum and lifetime of a write, and the copy that each node has.
+
+import { get, send } from './api.js';
+import { field, h, notice } from './dom.js';
+import { number } from './format.js';
+
+const pathOf = table => `/v1/tables/${encodeURIComponent(table)}`;
+
+/** The quorums of a table without a leader; null for any other table, and when the node does not say. */
+export const leaderlessOf = async (table, signal) => (table === 'kv' ? null
+  : get(`${pathOf(table)}?consistency=local`, { signal }).then(found => found.leaderless ?? null, () => null));
+
+/** The editor's fields for such a table. They appear once `show` gets its quorums. */
+export function copyFields() {
+  const w = h('select', { id: 'quorum' });
+  const ttl = h('input', { id: 'ttl', placeholder: '30m', autocomplete: 'off', spellcheck: 'false' });
+  const box = h('div', { hidden: true });
+  return {
+    box,
+    show(terms) {
+      if (terms) {
+        const choices = [['', `as the table says (${terms.w ?? 'a majority'})`], ['1', 'one'], ['majority', 'a majority'], ['all', 'all']];
+        w.append(...choices.map(([value, text]) => h('option', { value }, text)));
+        box.append(h('div', { class: 'controls' },
+          field('Disks to wait for', w, 'this table has no leader: nobody checks whether the row has changed'),
+          field('Expires after', ttl, 'left empty, the saved row never expires')));
+        box.hidden = false;
+      }
+      return Boolean(terms);
+    },
+    headers: context => ({ ...(w.value && { 'Raft-W': w.value }), ...(context && { 'Raft-Resolve': context }) }),
+    query: () => (ttl.value.trim() ? `?ttl=${encodeURIComponent(ttl.value.trim())}` : ''),
+  };
+}
+
+/** Shows each node's copy on request, for counting goes through the whole table. */
+export function copiesPanel(table, signal) {
+  const shown = h('div', { 'aria-live': 'polite' });
+  const path = `${pathOf(table)}/copies`;
+  return h('section', { id: 'copies' }, h('h2', {}, 'Copies'),
+    h('p', { class: 'muted' }, 'This table has no leader. Each voter keeps a copy, and equal copies have the same hash.'),
+    h('div', { class: 'buttons' },
+      h('button', { type: 'button', onclick: () => look(false) }, 'Show the copies'),
+      h('button', { type: 'button', onclick: () => look(true) }, 'Compare and repair')),
+    shown);
+
+  async function look(repairs) {
+    shown.setAttribute('aria-busy', 'true');
+    try {
+      if (repairs) {
+        await send('POST', path, { signal });
+      }
+      shown.replaceChildren(tableOf((await get(path, { signal })).copies));
+    } catch (failure) {
+      shown.replaceChildren(notice('bad', failure.message));
+    } finally {
+      shown.removeAttribute('aria-busy');
+    }
+  }
+}
+
+function tableOf(copies) {
+  const counts = [['Rows', 'rows'], ['Tombstones', 'deleted'], ['Hints', 'waiting']];
+  return h('div', { class: 'scroll', tabindex: 0, role: 'region', 'aria-label': 'Copies by node' }, h('table', {},
+    h('thead', {}, h('tr', {}, ['Node', 'State', 'Hash'].map(name => h('th', { scope: 'col' }, name)), counts.map(([name]) => h('th', { scope: 'col', class: 'number' }, name)))),
+    h('tbody', {}, copies.map(copy => h('tr', {},
+      h('th', { scope: 'row' }, copy.node),
+      h('td', {}, !copy.answers ? 'does not answer' : copy.complete ? 'complete' : 'is being filled'),
+      h('td', {}, copy.hash && h('code', {}, copy.hash)),
+      counts.map(([, member]) => h('td', { class: 'number' }, copy[member] === undefined ? '' : number(copy[member]))))))));
+}
