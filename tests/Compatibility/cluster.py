@@ -1,0 +1,136 @@
+"""Runs the built programs, and asks nodes over HTTP."""
+import http.client
+import json
+import os
+import subprocess
+import time
+from pathlib import Path
+
+RELEASE = Path(__file__).resolve().parent / "0.1.0"
+ADMIN_TOKEN = "compat-admin-token-0123456789"
+# The stored nodes know each other by these HTTP and peer ports of 127.0.0.1. The other clusters use them in turn.
+PORTS = [(24810 + number, 24820 + number) for number in range(1, 5)]
+# Seconds. Only a check that fails waits so long.
+TIMEOUT = 180
+ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("RAFT_", "OTEL_"))}
+NODE_OPTIONS = [
+    # The sample must read the same on any date, also on one before it was made.
+    "--keep-history", "forever", "--idempotency-keep", "596h", "--accept-history-time",
+    # A machine that stands still must cause neither an election nor a timeout.
+    "--election-timeout", "1m", "--wait", "2m",
+    "--disk-reserve", "0",
+]
+
+
+class Failed(Exception):
+    """A check can't go on."""
+
+
+class Programs:
+    """The two programs of a build or of a package."""
+
+    def __init__(self, folder):
+        self.raftctl = folder / "raftctl"
+        self.node = (folder / "node" if (folder / "node").is_dir() else folder) / "raftcluster-node"
+
+
+def run(*command):
+    return subprocess.run(command, env=ENVIRONMENT | {"COLUMNS": "1000"}, stdin=subprocess.DEVNULL,
+                          capture_output=True, encoding="utf-8", timeout=TIMEOUT)
+
+
+def addresses(ports):
+    return ["--http", f"http://127.0.0.1:{ports[0]}", "--peer", f"127.0.0.1:{ports[1]}"]
+
+
+class Cluster:
+    """Node processes with their data in one folder. Leaving the `with` block ends them."""
+
+    def __init__(self, programs, folder):
+        self.programs, self.folder = programs, folder
+        self.processes, self.ports = {}, []
+        self.token_file = folder / "admin-token"
+        folder.mkdir(exist_ok=True)
+        self.token_file.write_text(ADMIN_TOKEN)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, failure, *_):
+        for name, process in self.processes.items():
+            process.kill()
+            process.wait()
+            if failure:
+                lines = (self.folder / f"{name}.out").read_text(errors="replace").splitlines()
+                print(f"The log of {name} ends with:", *lines[-10:], sep="\n  ")
+
+    def start(self, name, *options):
+        """Starts a node on the next ports, and returns its HTTP port once it answers."""
+        ports = PORTS[len(self.ports)]
+        with open(self.folder / f"{name}.out", "wb") as log:
+            self.processes[name] = subprocess.Popen(
+                [self.programs.node, "--node", name, "--data", self.folder / name, *addresses(ports),
+                 "--admin-token-file", self.token_file, *NODE_OPTIONS, *options],
+                env=ENVIRONMENT, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        self.ports.append(ports[0])
+        process = self.processes[name]
+        wait(f"an answer of {name}", lambda: process.poll() is not None or get(ports[0], "/v1/cluster"))
+        if process.returncode is not None:
+            raise Failed(f"{name} ended with {process.returncode}")
+        return ports[0]
+
+    def start_without_leader(self, size, *options):
+        """Starts n1, n2 and so on, which have no leader until elect(). Returns their HTTP ports by name."""
+        nodes = {f"n{number}": ports for number, ports in enumerate(PORTS[:size], 1)}
+        members = ",".join(f"{name}=http://127.0.0.1:{http}/127.0.0.1:{peer}" for name, (http, peer) in nodes.items())
+        return {name: self.start(name, "--members", members, "--failover", "manual", *options) for name in nodes}
+
+    def elect(self):
+        """Has a leader elected, and waits until every node knows it."""
+        wait("an election", lambda: self.raftctl(
+            "failover", "--endpoints", f"http://127.0.0.1:{self.ports[0]}", "--token-file", self.token_file))
+        wait("a leader", lambda: all(get(port, "/v1/cluster")["leader"] for port in self.ports))
+
+    def raftctl(self, *arguments):
+        done = run(self.programs.raftctl, *arguments)
+        if done.returncode != 0:
+            raise Failed(f"raftctl {arguments[0]} ended with {done.returncode}: {done.stderr or done.stdout}")
+        return done
+
+    def stop(self):
+        """Stops the nodes as an operator does, and returns their exit codes."""
+        for process in self.processes.values():
+            process.terminate()
+        return {name: process.wait(TIMEOUT) for name, process in self.processes.items()}
+
+
+def ask(port, method, path, body=None, headers=None):
+    """Returns the status, headers and body of the answer."""
+    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=TIMEOUT)
+    try:
+        connection.request(method, path, body, {"Authorization": f"Bearer {ADMIN_TOKEN}"} | (headers or {}))
+        answer = connection.getresponse()
+        return answer.status, answer.headers, answer.read()
+    finally:
+        connection.close()
+
+
+def get(port, path):
+    status, _, body = ask(port, "GET", path, headers={"Accept": "application/json"})
+    if status != 200:
+        raise Failed(f"GET {path} was answered {status}: {body[:300].decode(errors='replace')}")
+    return json.loads(body)
+
+
+def wait(what, condition):
+    """Returns the first true value of the condition."""
+    deadline = time.monotonic() + TIMEOUT
+    while True:
+        try:
+            if last := condition():
+                return last
+        except (OSError, http.client.HTTPException, Failed) as failure:
+            last = failure
+        if time.monotonic() > deadline:
+            raise Failed(f"waited {TIMEOUT} s for {what}: {last}")
+        time.sleep(0.2)

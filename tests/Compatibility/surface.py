@@ -1,0 +1,113 @@
+"""Looks for the release's commands, options, exit codes, routes and metrics. A newer version may have more of each."""
+import contextlib
+import re
+import socket
+
+import openapi
+from cluster import PORTS, RELEASE, Cluster, Failed, addresses, ask, get, run, wait
+
+# Some series appear with the first request of their kind.
+REQUESTS = [
+    ("PUT", "/v1/kv/a", b"1"),
+    ("GET", "/v1/kv/a", None),
+    ("GET", "/v1/kv/a?consistency=local", None),
+    ("GET", "/v1/kv/none", None),
+    ("PUT", "/v1/kv/b?ttl=1h", b"1"),
+    ("PUT", "/v1/locks/a?ttl=1h&owner=a", None),
+    ("POST", "/v1/txn", b'{"then":[{"op":"add","key":"c"}]}'),
+    ("PUT", "/v1/tables/t", b'{"columns":[{"name":"x","type":"number"}]}'),
+    ("PUT", "/v1/tables/t/rows/1", b'{"x":1}'),
+    ("GET", "/v1/snapshot", None),
+]
+
+
+def check_commands(programs, folder):
+    """Yields the lines of the release that the two command lines lack."""
+    yield from missing("raftctl", [*commands(programs.raftctl), *completions(programs.raftctl)])
+    yield from missing("node", node_options(programs.node))
+    yield from missing("exit-codes", exit_codes(programs, folder))
+
+
+def check_api(programs, folder):
+    """Yields the lines of the release that a running cluster lacks."""
+    with Cluster(programs, folder) as cluster:
+        cluster.start_without_leader(3, "--backup-folder", folder / "backups")
+        cluster.elect()
+        yield from missing("http", openapi.promises(get(cluster.ports[0], "/openapi.json")))
+
+        for port in cluster.ports:
+            for request in REQUESTS:
+                ask(port, *request)
+            get(port, "/v1/changes?from=1&wait=30s")
+        seen = set()
+
+        def has_all_metrics():
+            seen.update(*map(metrics, cluster.ports))
+            return not missing("metrics", seen)
+
+        with contextlib.suppress(Failed):
+            wait("all metrics", has_all_metrics)
+        yield from missing("metrics", seen)
+
+
+def missing(kind, present):
+    released = (RELEASE / f"{kind}.txt").read_text(encoding="utf-8").splitlines()
+    return [f"missing of {kind}.txt: {line}" for line in sorted(set(released) - set(present))]
+
+
+def commands(raftctl, *words):
+    name, section = " ".join(["raftctl", *words]), ""
+    yield name
+    for line in run(raftctl, *words, "--help").stdout.splitlines():
+        if re.match(r"\S.*:$", line):
+            section = line[:-1]
+        elif section == "Usage":
+            yield from (f"{name} {argument}" for argument in re.findall(r"<[^>]+>", line))
+        elif section == "Options" and (option := re.match(r"  (-[^\s,]+(?:, -[^\s,]+)*)( <[^>]+>)?", line)):
+            yield from (f"{name} {spelling}{' VALUE' if option[2] else ''}" for spelling in option[1].split(", "))
+        elif section == "Commands" and (inner := re.match(r"  ([a-z][\w-]*)(?: [<\[]|  |$)", line)):
+            yield from commands(raftctl, *words, inner[1])
+
+
+def completions(raftctl):
+    for shell in ("bash", "zsh", "fish", "powershell"):
+        if run(raftctl, "completion", shell).returncode == 0:
+            yield f"raftctl completion {shell}"
+
+
+def node_options(node):
+    for words in ([], ["log"], ["health"], ["backup"], ["recover"]):
+        name, done = " ".join(["raftcluster-node", *words]), run(node, *words, "--help")
+        if done.returncode == 0:
+            yield name
+            for pattern in (r"^  (--[a-z][\w-]*(?: [A-Z][\w:]*)?)  ", r"\[(--[a-z][\w-]*(?: [A-Z]+)?)\]"):
+                yield from (f"{name} {option}" for option in re.findall(pattern, done.stdout, re.M))
+
+
+def exit_codes(programs, folder):
+    for code in re.findall(r"^ *(\d+)  ", run(programs.raftctl, "exit-codes").stdout, re.M):
+        yield f"raftctl exit-codes: {code}"
+    taken = PORTS[1][0]
+    for case, arguments in {
+        "a wrong option": ["get"],
+        "no node there": ["get", "x", "--endpoints", f"http://127.0.0.1:{taken}", "--timeout", "1s"],
+        "a damaged backup": ["backup", "verify", __file__],
+    }.items():
+        yield f"raftctl with {case}: {run(programs.raftctl, *arguments).returncode}"
+    (folder / "file").touch()
+    with socket.create_server(("127.0.0.1", taken)):
+        for case, arguments in {
+            "an unknown option": ["--node", "n1", "--data", folder / "n1", "--nonsense"],
+            "no data folder": ["--node", "n1", "--data", folder / "file", *addresses(PORTS[0])],
+            "a port that is taken": ["--node", "n1", "--data", folder / "n1", *addresses(PORTS[1])],
+            "a log that is not there": ["log", "verify", folder / "none"],
+        }.items():
+            yield f"raftcluster-node with {case}: {run(programs.node, *arguments).returncode}"
+
+
+def metrics(port):
+    text = ask(port, "GET", "/metrics")[2].decode()
+    for name, kind in re.findall(r"^# TYPE (\S+) (\S+)", text, re.M):
+        yield f"{name}: {kind}"
+    for name, labels in re.findall(r"^([a-z]\w*)\{(.*)\} ", text, re.M):
+        yield from (f"{name} by {label}" for label in re.findall(r'(\w+)="', labels))
