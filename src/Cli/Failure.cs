@@ -54,13 +54,13 @@ internal sealed record Failure(int ExitCode, string Code, string Message, string
                     return "A longer --timeout may do; 'raftctl status' shows how the nodes are.";
                 // .NET has no other sign of it than its words.
                 case System.Security.Authentication.AuthenticationException { Message: var said } when said.Contains("corrupted frame", StringComparison.Ordinal):
-                    return "What listens there speaks no TLS: where nodes have no certificates, --endpoints begin with http://.";
+                    return "That port speaks no TLS. If the nodes have no certificates, --endpoints begin with http://.";
                 case System.Security.Authentication.AuthenticationException { Message: var said } when said.Contains("does not name", StringComparison.Ordinal):
                     return "--endpoints or RAFT_ENDPOINTS must have an address that the node's certificate names.";
                 case System.Security.Authentication.AuthenticationException:
                     return "--ca or RAFT_CA names the file of the CA that signs the nodes' certificates.";
                 case HttpIOException { HttpRequestError: HttpRequestError.ResponseEnded } when unreachable.Endpoint?.Scheme == Uri.UriSchemeHttp:
-                    return "Something listens there and speaks no clear HTTP: where nodes have certificates, --endpoints begin with https://.";
+                    return "That port speaks no plain HTTP; it may be a node's --peer port. If the nodes have certificates, --endpoints begin with https://.";
             }
         }
 

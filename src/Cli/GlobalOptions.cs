@@ -122,7 +122,7 @@ internal sealed class GlobalOptions
     /// <summary>The first line: a node's own file of tokens may have more.</summary>
     private static string ReadToken(string file, Terminal terminal)
     {
-        using var lines = new StreamReader(InputFile.Open(file));
+        using var lines = new StringReader(TextFile.Read(file));
         while (lines.ReadLine() is { } line)
         {
             if (Token(file, line, terminal) is { } token)

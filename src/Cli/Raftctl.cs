@@ -27,13 +27,18 @@ internal static class Raftctl
                 await terminal.Error.WriteLineAsync($"raftctl: {said}");
             }
 
-            await terminal.Error.WriteLineAsync($"See '{Path(parsed.CommandResult)} --help'.");
+            await terminal.Error.WriteLineAsync($"See '{Path(ParseFaults.HelpOf(parsed))} --help'.");
             return ExitCodes.Usage;
         }
 
         if (RunningCommand.AdviceOf(parsed) is { } advice)
         {
             await terminal.Error.WriteLineAsync($"raftctl: {advice}");
+        }
+
+        if (ParseFaults.AdviceOf(parsed) is { } warning && !args.Contains("--json"))
+        {
+            await terminal.Error.WriteLineAsync($"raftctl: {warning}");
         }
 
         if (Pattern(parsed) is { } pattern && !args.Contains("--json"))

@@ -38,9 +38,11 @@ internal static class PathText
             [var first, ..] when char.IsWhiteSpace(first) => "begins with a space: write it without",
             [.., var last] when char.IsWhiteSpace(last) => "ends with a space: write it without",
             ['~', ..] => "begins with ~, which nothing has replaced by your home folder: write the whole path",
-            ['$', ..] => "begins with a variable that nothing has replaced: write the whole path",
+            ['$', ..] or ['%', _, ..] => "begins with a variable that nothing has replaced: write the whole path",
             _ when path.Contains("/$", StringComparison.Ordinal) || path.Contains("${", StringComparison.Ordinal) => "has a variable in it that nothing has replaced: write the whole path",
             _ when path.StartsWith("file:", StringComparison.OrdinalIgnoreCase) => "is a URL: write the path alone",
+            _ when path.Contains("://", StringComparison.Ordinal) && path is not [_, ':', ..] => "is a URL: write the path of a folder on this machine",
+            [_, ':', '\\' or '/', ..] when !OperatingSystem.IsWindows() => "begins with a drive of Windows: write a path of this machine",
             _ => Comment(path),
         };
     }

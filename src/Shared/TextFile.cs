@@ -9,14 +9,28 @@ namespace RaftCluster.Shared;
 /// </summary>
 internal static class TextFile
 {
+    /// <summary>Far more than any options, tokens or certificates take. A backup or a device that is named by mistake must not fill the memory.</summary>
+    private const int MostBytes = 16 << 20;
+
     /// <summary>A file as it is, byte by byte.</summary>
-    /// <exception cref="IOException">It can't be read, or is a folder.</exception>
+    /// <exception cref="IOException">It can't be read, is a folder, or is too long.</exception>
     /// <exception cref="UnauthorizedAccessException">It may not be read.</exception>
     public static byte[] ReadBytes(string path)
     {
         try
         {
-            return File.ReadAllBytes(path);
+            using var file = File.OpenRead(path);
+            var content = new ArrayBufferWriter<byte>();
+            while (file.Read(content.GetSpan(4096)) is var count and > 0)
+            {
+                content.Advance(count);
+                if (content.WrittenCount > MostBytes)
+                {
+                    throw new IOException($"{path} has more than {MostBytes >> 20} MiB, and a short text file is expected");
+                }
+            }
+
+            return content.WrittenSpan.ToArray();
         }
         catch (UnauthorizedAccessException) when (Directory.Exists(path))
         {

@@ -55,6 +55,8 @@ public sealed class InputTests : IAsyncLifetime
     [InlineData("http://h:1/v1/kv", "with keys", "v1/kv/")]
     [InlineData("http://h:1/v1/kv/app/", "with keys", "app/v1/kv/")]
     [InlineData("http://h:1/v1", "", "write http://h:1.")]
+    [InlineData("http://h:1/ui", "", "write http://h:1.")]
+    [InlineData("http://h:1/ui#/rows", "", "write http://h:1.")]
     [InlineData("http://proxy/raft", null, null)]
     [InlineData("http://proxy/v1/raft", null, null)]
     public void An_endpoint_with_a_path_of_the_API_is_refused_and_the_rows_that_it_wrote_are_found(string endpoint, string? kind, string? said)
@@ -63,6 +65,38 @@ public sealed class InputTests : IAsyncLifetime
 
         Assert.Equal(kind is null, fault is null);
         Assert.Contains(kind == "with keys" ? $"--prefix '{said}' --to ''" : said ?? "", fault ?? "", StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("cert ca --folder=~/certs", ExitCodes.Usage, "'~/certs' begins with ~")]
+    [InlineData("bundle -o report.tar.gz\r", ExitCodes.Usage, "has a carriage return")]
+    [InlineData("backup save s3://bucket/monday", ExitCodes.Usage, "is a URL")]
+    [InlineData("get a --token-file /dev/zero", ExitCodes.Local, "/dev/zero has more than 16 MiB")]
+    [InlineData("get a --ca /dev/zero", ExitCodes.Local, "/dev/zero has more than 16 MiB")]
+    [InlineData("import -", ExitCodes.Usage, "convert CSV")]
+    [InlineData("tables list", ExitCodes.Usage, "See 'raftctl --help'")]
+    public async Task A_slip_is_named_before_anything_is_sent(string words, int code, string said)
+    {
+        var prompt = new Prompt { Endpoints = _node.Url, Input = "name,value\na,1\n" };
+
+        Assert.Equal(code, await prompt.RunAsync(words.Split(' ')));
+        Assert.Contains(said, prompt.Error, StringComparison.Ordinal);
+        Assert.Empty(_node.Requests);
+    }
+
+    [Theory]
+    [InlineData("put a --file=a.json", true)]
+    [InlineData("put a -- --file=a.json", false)]
+    [InlineData("put a -5", false)]
+    [InlineData("put a -----BEGIN", false)]
+    public async Task A_value_that_looks_like_an_option_is_stored_with_a_warning(string words, bool warns)
+    {
+        _ = _node.On("PUT", "/v1/kv/a", 201, """{"revision":7,"version":1}""");
+        var prompt = new Prompt { Endpoints = _node.Url };
+
+        Assert.Equal(ExitCodes.Ok, await prompt.RunAsync(words.Split(' ')));
+        Assert.Equal(words.Split(' ')[^1], Encoding.UTF8.GetString(Assert.Single(_node.Requests).Body));
+        Assert.Equal(warns, prompt.Error.Contains("is no option here, so it counts as the value", StringComparison.Ordinal));
     }
 
     [Fact]

@@ -20,6 +20,8 @@ public sealed class PathTextTests
     [InlineData(" /data", "begins with a space")]
     [InlineData("/data ", "ends with a space")]
     [InlineData("./data # the big disk", "a comment")]
+    [InlineData(@"%APPDATA%\raft", "a variable")]
+    [InlineData("s3://bucket/backups", "is a URL")]
     [InlineData("file:///data", "is a URL")]
     public void A_slip_is_told_by_its_character(string path, string said) =>
         Assert.Contains(said, PathText.Doubt(path), StringComparison.Ordinal);
@@ -28,10 +30,13 @@ public sealed class PathTextTests
     [InlineData("/var/lib/raft")]
     [InlineData("./data")]
     [InlineData("d")]
-    [InlineData(@"C:\Program Files (x86)\raft")]
+    [InlineData("/mnt/c/Program Files (x86)/raft")]
     [InlineData("/home/o'neil/größe#1")]
     [InlineData("/home/me/backup~")]
     public void An_ordinary_path_is_none(string path) => Assert.Null(PathText.Doubt(path));
+
+    [Fact]
+    public void A_drive_is_a_slip_except_on_Windows() => Assert.Equal(OperatingSystem.IsWindows(), PathText.Doubt(@"C:\Program Files (x86)\raft") is null);
 
     [Fact]
     public void A_disk_with_a_number_may_have_folders()

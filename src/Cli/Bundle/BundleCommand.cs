@@ -19,6 +19,7 @@ internal static class BundleCommand
         {
             Description = "The file, a gzipped tar. Default: raftcluster-bundle-<time>.tar.gz in the current folder. It must not exist.",
             HelpName = "file",
+            Validators = { OutputPath.Check },
         };
         var lines = new Option<int>("--lines")
         {

@@ -62,6 +62,21 @@ internal static class ParseFaults
         }
     }
 
+    /// <summary>The command whose help answers the fault.</summary>
+    internal static CommandResult HelpOf(ParseResult parsed) =>
+        parsed.UnmatchedTokens.Any(word => IsBefore(parsed, word)) ? (CommandResult)parsed.CommandResult.Parent! : parsed.CommandResult;
+
+    /// <summary>
+    /// The warning for a word that looks like an option and was taken for a key or a value; null when there is none. Scripts store such
+    /// values on purpose, so the word keeps its meaning.
+    /// </summary>
+    internal static string? AdviceOf(ParseResult parsed) => (
+        from argument in parsed.CommandResult.Children.OfType<ArgumentResult>()
+        from word in argument.Tokens.Intersect(parsed.Tokens.TakeWhile(token => token.Type != TokenType.DoubleDash))
+        where word.Value is ['-', '-', var first, ..] && char.IsAsciiLetter(first)
+        select $"'{word.Value.Split('=', ' ')[0]}' is no option here, so it counts as the {argument.Argument.Name}. If you mean that, write it behind '--'.")
+        .FirstOrDefault();
+
     /// <summary>Whether a word stands before the command's name, as in <c>tables list</c>: then it was meant to be a command.</summary>
     private static bool IsBefore(ParseResult parsed, string word) =>
         parsed.CommandResult.Parent is CommandResult

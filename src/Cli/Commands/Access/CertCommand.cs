@@ -84,6 +84,7 @@ internal static class CertCommand
         Description = "The folder of the files.",
         HelpName = "folder",
         DefaultValueFactory = _ => "./certs",
+        Validators = { OutputPath.Check },
     };
 
     private static Option<int> Days(int usual)

@@ -16,7 +16,7 @@ internal sealed class BackupSave
     /// <summary>What a node has to begin at the least, however much of the time others took.</summary>
     private static readonly TimeSpan _shortestTry = TimeSpan.FromMilliseconds(500);
 
-    private readonly Argument<string> _file = new("file") { Description = "The file to make; '-' for standard output." };
+    private readonly Argument<string> _file = new("file") { Description = "The file to make; '-' for standard output.", Validators = { OutputPath.Check } };
 
     private readonly Option<string?> _node = new("--node")
     {

@@ -126,7 +126,10 @@ internal sealed class JsonRecords(Stream file)
         }
         catch (JsonException malformed)
         {
-            throw new InvalidDataException(JsonFault.Of(malformed), malformed);
+            var hint = malformed is { LineNumber: 0, BytePositionInLine: <= 1 }
+                ? """. Rows are read from JSON, as {"key":"a","value":"1"}: convert CSV, YAML and the like first"""
+                : "";
+            throw new InvalidDataException(JsonFault.Of(malformed) + hint, malformed);
         }
     }
 
