@@ -60,7 +60,7 @@ public static class ExitCodes
         (Refused, "the cluster refused the request"),
         (Local, "there is a problem on this machine: a file, a folder, a port, a node that does not start"),
         (ReplicasDiffer, "nodes at the same revision hold different data"),
-        (NotOnEveryDisk, "the write is the write is applied, but not on every voter's disk yet (--durability all)"),
+        (NotOnEveryDisk, "the write is applied, but not on every voter's disk yet (--durability all)"),
         (Internal, "raftctl itself failed"),
         (NotAcquired, "another owner holds the lock, and the wait is over"),
         (LockLost, "the lock or the leadership was lost while the command ran, and the command was stopped"),

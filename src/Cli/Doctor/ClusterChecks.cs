@@ -174,7 +174,7 @@ internal static class ClusterChecks
                 yield return new Finding(
                     Severity.Warning, "settings", null,
                     $"{name} differs: {string.Join("; ", values.Select(group => $"{group.Key} at {string.Join(", ", group.Select(patient => patient.Name))}"))}",
-                    "Start all nodes with the same: whoever leads decides by its own.");
+                    "Start all nodes with the same value: only the leader's counts.");
             }
         }
     }

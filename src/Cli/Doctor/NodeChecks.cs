@@ -170,8 +170,8 @@ internal static class NodeChecks
         if (report.Options.TryGetValue("tls-optional", out var optional) && bool.TryParse(optional, out var on) && on)
         {
             yield return new Finding(
-                Severity.Warning, check, patient.Name, "--tls-optional: connections in clear are taken, too",
-                "When its log names nobody any more who speaks in clear, start it with https in --http, and without the option.");
+                Severity.Warning, check, patient.Name, "--tls-optional: connections without TLS are taken, too",
+                "When its log names no more clients without TLS, start it with https in --http, and without the option.");
         }
 
         var left = certificate.NotAfter - report.Now;

@@ -58,7 +58,7 @@ public sealed class TokenCatalog
     {
         var secret = Base64Url.EncodeToString(RandomNumberGenerator.GetBytes(32));
         var body = JsonSerializer.SerializeToUtf8Bytes(
-            new NewToken(role, on is null ? null : [.. on.Select(rows => Prefixes.Checked(rows, "What a token is limited to", nameof(on)))], Convert.ToHexStringLower(SHA256.HashData(Encoding.ASCII.GetBytes(secret)))),
+            new NewToken(role, on is null ? null : [.. on.Select(rows => Prefixes.Checked(rows, "A token's limit", nameof(on)))], Convert.ToHexStringLower(SHA256.HashData(Encoding.ASCII.GetBytes(secret)))),
             ClientJson.Default.NewToken);
         _ = await _dispatcher.SendAsync(
             _requests.Write("token.create", HttpMethod.Put, $"{Path}/{KeyPath.Encode(name)}", body, WriteOptions.Default with { ContentType = "application/json" }),

@@ -90,7 +90,7 @@ internal static class RecoverCommand
         if (!asJson)
         {
             output.WriteLine($"DONE. {recovery.Newest!.Path} is now node {identity!.Node}, the only member of the new cluster {identity.ClusterId}, epoch {identity.Epoch}.");
-            output.WriteLine($"What was changed is kept in {Path.Combine(recovery.Newest.Path, $"before-epoch-{identity.Epoch}")}.");
+            output.WriteLine($"The old files are kept in {Path.Combine(recovery.Newest.Path, $"before-epoch-{identity.Epoch}")}.");
             output.WriteLine("NEVER START A NODE ON THE OTHER OLD FOLDERS AGAIN: they belong to a history that has ended.");
             output.WriteLine($"start it   {Product.Command} --node {identity.Node} --data {recovery.Newest.Path}");
             output.WriteLine($"and more   {Product.Command} --node ID --data NEW-FOLDER --http URL --peer HOST:PORT --join {identity.Http}");

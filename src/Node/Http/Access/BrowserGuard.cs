@@ -55,7 +55,7 @@ internal sealed class BrowserGuard(bool isLocal, IReadOnlyCollection<string> sta
                 return new Problem(
                     ProblemCode.ForeignOrigin,
                     $"this node, which asks for no token, is not known as '{NameOf(host)}': a web page may have led a name of its own here. "
-                    + $"Is it a name of yours, as a proxy's, state it: --{OptionName} {NameOf(host)}",
+                    + $"If the name is yours, such as a proxy's, state it: --{OptionName} {NameOf(host)}",
                     "Host");
             }
 

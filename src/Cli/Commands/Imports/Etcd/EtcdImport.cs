@@ -273,7 +273,7 @@ internal sealed class EtcdImport
         await _context.Terminal.Out.FlushAsync();
         await _context.Terminal.Error.WriteLineAsync(isLast
             ? "If nobody writes to etcd any more, give its clients the new address now."
-            : "What changes is copied, too. To switch: stop the programs that write to etcd, press Ctrl-C here, and wait until this says 'Equal' again.");
+            : "Later changes are copied, too. To switch: stop the programs that write to etcd, press Ctrl-C here, and wait until this says 'Equal' again.");
     }
 
     private bool IsTime()
