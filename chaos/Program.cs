@@ -2,6 +2,7 @@ using System.CommandLine;
 using RaftCluster.Chaos;
 using RaftCluster.Chaos.Runs;
 using RaftCluster.Chaos.Scenarios;
+using RaftCluster.Chaos.Sites;
 
 // Time enough to end the nodes and to unmount their disks when this process is asked to stop.
 var configuration = new InvocationConfiguration
@@ -15,6 +16,7 @@ var root = new RootCommand("Breaks clusters the way machines break, and proves f
     RunCommand.CreateCheck(),
     RunCommand.CreateList(),
     MutantSuite.Create(),
+    SitesCommand.Create(),
     PowerCommand.Create(),
 };
 var parsed = root.Parse(args);

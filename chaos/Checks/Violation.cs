@@ -65,6 +65,21 @@ internal enum Promise
     /// <summary>Writes and reads go on in time once a majority can.</summary>
     RecoveryIsBounded,
 
+    /// <summary>Sites whose links work have the same rows and conflicts.</summary>
+    SitesAreEqual,
+
+    /// <summary>Links recover, and revisions stop when the writes do.</summary>
+    SitesComeToRest,
+
+    /// <summary>A site shows a transaction only with all that its writer had read.</summary>
+    CausesComeFirst,
+
+    /// <summary>A version that a writer read and replaced, or removed, stays away.</summary>
+    NothingComesBack,
+
+    /// <summary>Sums and maps have the part of each transaction once.</summary>
+    MergesAreExact,
+
     /// <summary>The copies of a table without a leader become complete and equal.</summary>
     CopiesConverge,
 

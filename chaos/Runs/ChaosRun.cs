@@ -60,6 +60,18 @@ internal sealed class ChaosRun : IAsyncDisposable
     /// <summary>What is in force.</summary>
     public Injector Injector { get; }
 
+    /// <summary>The promises that broke so far where no history shows it.</summary>
+    public IReadOnlyList<Violation> Violations
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return [.. _violations];
+            }
+        }
+    }
+
     /// <summary>Sets it up; nothing runs yet.</summary>
     /// <param name="options">What was asked for.</param>
     /// <param name="record">The first line of the history.</param>
@@ -96,7 +108,7 @@ internal sealed class ChaosRun : IAsyncDisposable
         var group = await NodeGroup.CreateAsync(program, options.Folder, network.Members, new NodeSetup
         {
             OwnDisks = faults.Any(fault => fault.NeedsDisks),
-            Options = [.. _options, .. network.Options],
+            Options = [.. _options, .. network.Options, .. options.NodeOptions],
             LauncherOf = network.LauncherOf,
             HasSpare = hasSpare,
 

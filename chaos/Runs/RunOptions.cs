@@ -40,6 +40,9 @@ internal sealed record RunOptions
     /// <summary>What the nodes do wrong on purpose; null for nothing.</summary>
     public string? Mutant { get; init; }
 
+    /// <summary>Further options of every node.</summary>
+    public IReadOnlyList<string> NodeOptions { get; init; } = [];
+
     /// <summary>The command line that repeats it.</summary>
     public string Command => string.Create(
         CultureInfo.InvariantCulture,

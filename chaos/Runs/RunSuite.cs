@@ -69,7 +69,8 @@ internal static class RunSuite
         return Conclude(console, options.Folder);
     }
 
-    private static string? WhyNot(Fault fault, Machine machine, RunOptions options) =>
+    /// <summary>Why a fault can't be put into a run; null when it can.</summary>
+    public static string? WhyNot(Fault fault, Machine machine, RunOptions options) =>
         fault.WhyNot(machine) ?? fault.WhyNotIn(options.Network)
         ?? (options.Nodes < fault.LeastNodes ? $"it takes {fault.LeastNodes} nodes" : null);
 

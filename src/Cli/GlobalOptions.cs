@@ -100,15 +100,15 @@ internal sealed class GlobalOptions
     /// <summary>How the client is made.</summary>
     /// <exception cref="IOException">The file of the token, or of the CAs, can't be read, or is none.</exception>
     /// <exception cref="ArgumentException">The token is none that a request can show.</exception>
-    internal RaftClusterOptions ClientOptions(ParseResult parsed, Terminal terminal, ImmutableArray<Uri> endpoints)
+    internal RaftClusterOptions ClientOptions(ParseResult parsed, Terminal terminal, ImmutableArray<Uri> endpoints, string? tokenFile = null, string? caFile = null)
     {
-        var file = parsed.GetValue(TokenFile) ?? terminal.Environment("RAFT_TOKEN_FILE") ?? "";
+        var file = tokenFile ?? parsed.GetValue(TokenFile) ?? terminal.Environment("RAFT_TOKEN_FILE") ?? "";
         return new()
         {
             Token = file.Length > 0 ? ReadToken(file, terminal) : Token("RAFT_TOKEN", terminal.Environment("RAFT_TOKEN"), terminal),
             // A lock is held for months, and tokens are renewed. A pipe can be read only once: it has no length.
             TokenFile = File.Exists(file) && new FileInfo(file).Length > 0 ? file : null,
-            Authorities = (parsed.GetValue(Authorities) ?? terminal.Environment("RAFT_CA")) is { Length: > 0 } authorities ? ReadAuthorities(authorities, terminal) : null,
+            Authorities = (caFile ?? parsed.GetValue(Authorities) ?? terminal.Environment("RAFT_CA")) is { Length: > 0 } authorities ? ReadAuthorities(authorities, terminal) : null,
             CertificateFile = FileOf(parsed.GetValue(Certificate) ?? terminal.Environment("RAFT_CERT")),
             KeyFile = FileOf(parsed.GetValue(Key) ?? terminal.Environment("RAFT_CERT_KEY")),
             Time = terminal.Time,

@@ -73,6 +73,7 @@ public static class Mutant
     /// <summary>All of them.</summary>
     public static readonly IReadOnlyList<string> All =
     [
+        .. SiteMutants.All,
         AcknowledgeBeforeFlush, ReadWithoutBarrier, IgnoreFence, ForgetKeys, CountSnapshot, StaleContext, SkipChange, ShareRequestId,
         ForgetVote, TruncateOnRepeat, ServeAfterDiskError, ApplyWithLocalClock, StampWithoutAsking, ReadWithoutWriteBack, IncompleteCopyAnswers,
         HintsCountAsDisks, OriginOutlivesStore, AcceptFrameFromThePast, ForgetWhileAway,

@@ -27,6 +27,9 @@ public static class SystemTables
     /// <summary>Rows of shared tables with several versions, and versions that lost.</summary>
     public const string Conflicts = "$conflicts";
 
+    /// <summary>Parts of another site's transaction that is too long for one entry, until its end is here.</summary>
+    public const string Staged = "$staged";
+
     /// <summary>The media type of their rows.</summary>
     public const string ContentType = "application/json";
 

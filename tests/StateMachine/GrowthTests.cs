@@ -15,6 +15,8 @@ public sealed class GrowthTests
         { true, new Operation.GrantLease(1000, null) },
         { true, new Operation.AcquireLock("l", "me", 1000, Queue: true, []) },
         { true, new Operation.Rewrite("kv", _key, null, null) },
+        { true, new Operation.MergeChanges(1, _key) },
+        { false, new Operation.MergeChanges(0, _key) },
         { true, new Operation.MergeRow("t", _key) },
         { true, new Operation.Choose([], [], [new Operation.Put("kv", _key, _key, null, default)]) },
         { false, new Operation.Choose([], [new Operation.Get("kv", _key)], []) },

@@ -210,6 +210,30 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} forgets outcomes of writes before their time'
           runbook: docs/runbooks/RaftClusterIdempotencyKeysFull.md
+      - alert: RaftClusterSiteLinkWaits
+        expr: 'max by (job, site) (raftcluster_site_waiting) > 0'
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'the link of {{ $labels.job }} to the site {{ $labels.site }} waits'
+          runbook: docs/runbooks/RaftClusterSiteLinkWaits.md
+      - alert: RaftClusterSiteBacklogHigh
+        expr: 'raftcluster_site_backlog_ratio > 0.5'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.job }} has used half of the backlog for the site {{ $labels.site }}'
+          runbook: docs/runbooks/RaftClusterSiteBacklogHigh.md
+      - alert: RaftClusterSiteClocksApart
+        expr: 'abs(raftcluster_site_clock_offset_seconds) > 1'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'the clocks of {{ $labels.job }} and the site {{ $labels.site }} are more than a second apart'
+          runbook: docs/runbooks/RaftClusterSiteClocksApart.md
       - alert: RaftClusterSiteBehind
         expr: 'raftcluster_site_lag_seconds > 60'
         for: 5m

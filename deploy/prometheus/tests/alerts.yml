@@ -773,6 +773,83 @@ tests:
       - eval_time: 30m
         alertname: RaftClusterIdempotencyKeysFull
         exp_alerts: []
+  - name: RaftClusterSiteLinkWaits fires
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_site_waiting{job="raftcluster",instance="n1:8001",site="us",reason="refused"}'
+        values: '1x100'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterSiteLinkWaits
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: 'raftcluster'
+              site: 'us'
+            exp_annotations:
+              summary: 'the link of raftcluster to the site us waits'
+              runbook: docs/runbooks/RaftClusterSiteLinkWaits.md
+  - name: RaftClusterSiteLinkWaits stays quiet
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_site_waiting{job="raftcluster",instance="n1:8001",site="us",reason="refused"}'
+        values: '1 stale'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterSiteLinkWaits
+        exp_alerts: []
+  - name: RaftClusterSiteBacklogHigh fires
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_site_backlog_ratio{job="raftcluster",instance="n1:8001",site="us"}'
+        values: '0.6x100'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterSiteBacklogHigh
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: 'raftcluster'
+              instance: 'n1:8001'
+              site: 'us'
+            exp_annotations:
+              summary: 'raftcluster has used half of the backlog for the site us'
+              runbook: docs/runbooks/RaftClusterSiteBacklogHigh.md
+  - name: RaftClusterSiteBacklogHigh stays quiet
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_site_backlog_ratio{job="raftcluster",instance="n1:8001",site="us"}'
+        values: '0.4x100'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterSiteBacklogHigh
+        exp_alerts: []
+  - name: RaftClusterSiteClocksApart fires
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_site_clock_offset_seconds{job="raftcluster",instance="n1:8001",site="us"}'
+        values: '-3x100'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterSiteClocksApart
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: 'raftcluster'
+              instance: 'n1:8001'
+              site: 'us'
+            exp_annotations:
+              summary: 'the clocks of raftcluster and the site us are more than a second apart'
+              runbook: docs/runbooks/RaftClusterSiteClocksApart.md
+  - name: RaftClusterSiteClocksApart stays quiet
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_site_clock_offset_seconds{job="raftcluster",instance="n1:8001",site="us"}'
+        values: '0.2x100'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterSiteClocksApart
+        exp_alerts: []
   - name: RaftClusterSiteBehind fires
     interval: 1m
     input_series:

@@ -47,7 +47,8 @@ internal static class DoctorCommand
             patients.Add(await Patient.AskAsync(client, view, timeLimit, context.Terminal.Time, context.Cancellation));
         }
 
-        return (patients, Examine(patients));
+        var sites = views.Any(static view => view.Status?.Role == "leader") ? await SiteChecks.AskAsync(client, timeLimit, context.Cancellation) : [];
+        return (patients, new Examination([.. Examine(patients).Findings, .. sites]));
     }
 
     /// <summary>Looks at what nodes said.</summary>

@@ -26,6 +26,10 @@ public enum TokenRole
     /// <summary>Everything.</summary>
     [JsonStringEnumMemberName("admin")]
     Admin,
+
+    /// <summary>Nothing but the tables that are shared with the site of the token's name.</summary>
+    [JsonStringEnumMemberName("site")]
+    Site,
 }
 
 /// <summary>A token, without its secret.</summary>

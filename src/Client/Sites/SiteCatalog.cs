@@ -55,7 +55,49 @@ public sealed class SiteCatalog
     /// <param name="force">Takes them from a cluster that is lost for good. What it still writes comes into conflict.</param>
     /// <param name="cancellation">Gives up.</param>
     /// <exception cref="RaftClusterException">There is no such table, or another cluster must give the rows away.</exception>
-    public async Task MoveHomeAsync(string table, string prefix, string site, bool force = false, CancellationToken cancellation = default)
+    public Task MoveHomeAsync(string table, string prefix, string site, bool force = false, CancellationToken cancellation = default) => ChangeAsync(
+        table,
+        found => found with { Home = new Dictionary<string, string>(found.Home ?? new Dictionary<string, string>(), StringComparer.Ordinal) { [prefix] = site } },
+        force,
+        cancellation);
+
+    /// <summary>Takes this cluster out of a table's sharing. Every site keeps its rows.</summary>
+    /// <param name="table">The table.</param>
+    /// <param name="cancellation">Gives up.</param>
+    /// <exception cref="RaftClusterException">There is no such table.</exception>
+    public Task UnshareAsync(string table, CancellationToken cancellation = default) => ChangeAsync(table, Unshared, force: false, cancellation);
+
+    /// <summary>Takes a cluster that is lost for good out of all tables, and ends the link. This one writes the rows whose home it was.</summary>
+    /// <remarks>Ask one of the remaining sites. The others follow its definitions, and only have to end their links.</remarks>
+    /// <param name="name">Its name.</param>
+    /// <param name="cancellation">Gives up.</param>
+    /// <returns>Whether a link or a table knew it.</returns>
+    public async Task<bool> RemoveLostAsync(string name, CancellationToken cancellation = default)
+    {
+        var own = (await ListAsync(cancellation)).Name;
+        var tables = await new TableCatalog(_dispatcher, _requests).ListAsync(new ReadOptions { Consistency = Consistency.Linearizable }, cancellation);
+        var shared = tables.Where(table => name != own && table.Sites?.Contains(name) == true).ToList();
+        foreach (var table in shared)
+        {
+            await ChangeAsync(table.Name!, Without, force: true, cancellation);
+        }
+
+        return await RemoveAsync(name, cancellation) || shared.Count > 0;
+
+        TableDefinition Without(TableDefinition found) => found.Sites?.Where(site => site != name).ToList() is { Count: > 1 } rest
+            ? found with { Sites = rest, Home = found.Home?.ToDictionary(static home => home.Key, home => home.Value == name ? own! : home.Value, StringComparer.Ordinal) }
+            : Unshared(found);
+    }
+
+    private static TableDefinition Unshared(TableDefinition found) => found.Sites is null ? found : found with
+    {
+        Sites = null,
+        Conflicts = null,
+        Home = null,
+        Columns = found.Columns is { } columns ? [.. columns.Select(static column => column with { Merge = null })] : null,
+    };
+
+    private async Task ChangeAsync(string table, Func<TableDefinition, TableDefinition> change, bool force, CancellationToken cancellation)
     {
         var tables = new TableCatalog(_dispatcher, _requests);
         DefineResult result;
@@ -63,9 +105,8 @@ public sealed class SiteCatalog
         {
             var found = await tables.GetAsync(table, new ReadOptions { Consistency = Consistency.Linearizable }, cancellation)
                 ?? throw new RaftClusterException(new Problem { Code = "table-absent", Title = $"There is no table {table}.", Outcome = Outcome.NotApplied }, endpoint: null);
-            var home = new Dictionary<string, string>(found.Home ?? new Dictionary<string, string>(), StringComparer.Ordinal) { [prefix] = site };
-            result = await tables.ReplaceAsync(
-                table, found with { Home = home }, new WriteOptions { When = Precondition.AtRevision(found.Revision!.Value) }, force, cancellation);
+            var unchanged = new WriteOptions { When = found.Revision is { } revision ? Precondition.AtRevision(revision) : Precondition.Absent };
+            result = await tables.ReplaceAsync(table, change(found), unchanged, force, cancellation);
         }
         while (result is DefineResult.Refused);
     }

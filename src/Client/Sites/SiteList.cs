@@ -12,8 +12,20 @@ public sealed record SiteList
     /// <summary>How many versions lost, and are kept to be read.</summary>
     public long Lost { get; init; }
 
+    /// <summary>Its first id, which a restore keeps; null before it has a name.</summary>
+    public string? Lineage { get; init; }
+
+    /// <summary>The version of the leader's program.</summary>
+    public string? Version { get; init; }
+
+    /// <summary>For how long history is kept for a site that is away, in milliseconds.</summary>
+    public long BacklogLimitMs { get; init; }
+
+    /// <summary>Sites that tables are shared with, and that are not linked.</summary>
+    public IReadOnlyList<string> Unlinked { get => field ?? []; init; }
+
     /// <summary>The others, by name.</summary>
-    public IReadOnlyList<SiteInfo> Items { get; init; } = [];
+    public IReadOnlyList<SiteInfo> Items { get => field ?? []; init; }
 }
 
 /// <summary>Another cluster that tables are shared with.</summary>
@@ -33,6 +45,27 @@ public sealed record SiteInfo
 
     /// <summary>For how long something of it has been missing here, in milliseconds.</summary>
     public long LagMs { get; init; }
+
+    /// <summary>How many revisions of this cluster it has not confirmed.</summary>
+    public long Backlog { get; init; }
+
+    /// <summary>The age of the oldest of them, in milliseconds.</summary>
+    public long BacklogMs { get; init; }
+
+    /// <summary>How far its clock is ahead, in milliseconds; null before it answered.</summary>
+    public long? ClockOffsetMs { get; init; }
+
+    /// <summary>The version of its program; null before it answered.</summary>
+    public string? Version { get; init; }
+
+    /// <summary>Its first id, which a restore keeps; null before it answered.</summary>
+    public string? Lineage { get; init; }
+
+    /// <summary>The tables that are shared with it.</summary>
+    public IReadOnlyList<string> Tables { get => field ?? []; init; }
+
+    /// <summary>The table that is being copied from it; null for none.</summary>
+    public string? Copying { get; init; }
 
     /// <summary>Why the link waits, as a sentence; null when it does not.</summary>
     public string? Waits { get; init; }

@@ -105,6 +105,12 @@ public sealed record NodeOptions
     /// <summary>The file of the tokens that these others want to be shown; null for none.</summary>
     public string? SiteTokens { get; init; }
 
+    /// <summary>The file of the CAs that sign other sites' certificates; null for the system's and this cluster's.</summary>
+    public string? SiteAuthorities { get; init; }
+
+    /// <summary>For how long history is kept for a site that has not confirmed it.</summary>
+    public TimeSpan SiteBacklog { get; init; } = TimeSpan.FromDays(7);
+
     /// <summary>The newest entries that this node says it can apply: as long as one member stays below, all can be rolled back.</summary>
     public int StateVersion { get; init; } = EntryCodec.Format;
 

@@ -32,6 +32,8 @@ internal static class OptionList
         new("cluster-id", "HEX", "the cluster's id: 16 hexadecimal digits (default a hash of its name and members)"),
         new("site", "NAME", "the cluster's name among others that share tables with it (default none; 'raftctl site name' gives it one, too)"),
         new("site-tokens", "FILE", "the tokens that these others want to be shown: lines of a site's name and its token"),
+        new("site-ca", "FILE", "the CAs that sign the certificates of other sites (default: those of --tls-ca and of the system)"),
+        new("site-backlog", "TIME", "how long history is kept for a site that is away; later it catches up by comparing the tables (default 7d)"),
         new("tls-cert", "FILE", "this node's certificate (PEM); both ports then speak TLS, and --http begins with https: docs/security.md"),
         new("tls-key", "FILE", "its private key (PEM)"),
         new("tls-ca", "FILE", "the CAs that sign the nodes' certificates (PEM)"),

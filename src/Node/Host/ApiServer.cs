@@ -125,8 +125,8 @@ public sealed class ApiServer : IAsyncDisposable
         try
         {
             var listener = await ApiListener.StartAsync(options.HttpEndPoint, new Dispatcher(api).InvokeAsync, logging, time, connections.Http, options.Security.Certificates?.ForClients);
-            api.Sites = new SiteKeeper(
-                consensus, store, history, options.Site, new SiteTokens(options.SiteTokens), new SocketsHttpHandler { UseProxy = false }, time);
+            var site = new LocalSite(consensus, store, api.Definitions, time, transaction => RoomForWrites.Refuse(api, transaction)?.Detail);
+            api.Sites = new SiteKeeper(site, options, logging.CreateLogger("RaftCluster.Node.Sites"));
             return new ApiServer(listener, forwarder, new FreshnessKeeper(gate, freshness, time), health, feeds, ending, reads, api.Sites);
         }
         catch
@@ -177,7 +177,7 @@ public sealed class ApiServer : IAsyncDisposable
             new StoreCollector(options, api.Store),
             new ConnectionsCollector(connections),
             new LeaderlessCollector(api.Leaderless, api.Consensus, options.Node),
-            new SitesCollector(() => api.Sites, api.Store, api.Leaderless),
+            new SitesCollector(() => api.Sites, api.Store, api.Leaderless, api.Time),
             new ServingCollector(options, api.Health, api.Freshness, api.Feeds, api.Backups));
         if (api.Space is { } space)
         {

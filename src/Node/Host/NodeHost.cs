@@ -142,7 +142,7 @@ internal sealed partial class NodeHost(
             await consensus.StartAsync();
             leases.Start();
             await using var retention = new HistoryRetention(
-                new RetentionPolicy(options.KeepHistory, options.KeepRevisions),
+                new RetentionPolicy(options.KeepHistory, options.KeepRevisions) { SiteBacklog = options.SiteBacklog },
                 options.SweepRate,
                 consensus,
                 store,

@@ -32,6 +32,15 @@ internal static class Proposals
         Call call, Change change, IdempotencyTerms? key, Deadline deadline, bool held = false)
     {
         var (api, terms) = (call.Api, call.Terms);
+        if (api.Sites is { IsNamed: false } sites)
+        {
+            held = false;
+            if (!await sites.WaitForNameAsync(deadline.Token))
+            {
+                return new Decision(new Proposal.NotLeader(), null);
+            }
+        }
+
         var isCurrent = false;
         while (true)
         {

@@ -35,6 +35,9 @@ internal sealed record Route(string Path, params (string Verb, Handler Answer)[]
     /// <summary>Whether a request stays within the rows that its token is limited to; null where such tokens are of no use.</summary>
     public Func<Call, Caller, Problem?>? Limit { get; init; }
 
+    /// <summary>The rights of another site's token in a request; null where it has none.</summary>
+    public Func<Call, Caller, Caller?>? ForSites { get; init; }
+
     /// <summary>Whether what is here may be of a table without a leader, of whose copies a request asks more.</summary>
     public bool IsOfCopies { get; init; }
 
@@ -80,7 +83,7 @@ internal sealed record Route(string Path, params (string Verb, Handler Answer)[]
 
     private ValueTask AdmitAsync(Call call, Caller caller, Right right)
     {
-        call.Caller = caller;
+        call.Caller = caller = (caller.Right == Right.Site ? ForSites?.Invoke(call, caller) : null) ?? caller;
         return Refusal(call, caller, right) is { } problem ? RefuseAsync(call, problem) : ServeAsync(call);
     }
 
@@ -130,7 +133,7 @@ internal static class Routes
         "/v1/tables/{table}/rows",
         ("GET", ServedBy.Table(ReadRange.AnswerAsync, CopiedRows.GetAsync)), ("HEAD", ServedBy.Table(ReadRange.AnswerAsync, CopiedRows.GetAsync)),
         ("POST", ServedBy.Table(WriteRow.PostAsync, CopiedRows.PostAsync)), ("DELETE", ServedBy.Table(DeleteRange.AnswerAsync, CopiedRows.DeleteAsync)))
-    { IsOfCopies = true, IsOfRows = true, ToRead = Right.Read, ToWrite = Right.Write, Limit = Authorization.OfRows };
+    { IsOfCopies = true, ForSites = SiteAccess.OfRows, IsOfRows = true, ToRead = Right.Read, ToWrite = Right.Write, Limit = Authorization.OfRows };
 
     private static readonly Route _tableRow = new(
         "/v1/tables/{table}/rows/{key}",
@@ -138,7 +141,7 @@ internal static class Routes
         ("PUT", ServedBy.Table(WriteRow.PutAsync, CopiedRow.PutAsync)),
         ("PATCH", ServedBy.Table(WriteRow.PatchAsync, CopiedRow.PatchAsync)),
         ("DELETE", ServedBy.Table(WriteRow.DeleteAsync, CopiedRow.DeleteAsync)))
-    { IsOfCopies = true, IsOfRows = true, ToRead = Right.Read, ToWrite = Right.Write, Limit = Authorization.OfRow };
+    { IsOfCopies = true, ForSites = SiteAccess.OfRows, IsOfRows = true, ToRead = Right.Read, ToWrite = Right.Write, Limit = Authorization.OfRow };
 
     private static readonly Route _tableCopies = new(
         "/v1/tables/{table}/copies",
@@ -164,7 +167,7 @@ internal static class Routes
         "/v1/sites/{name}",
         ("PUT", Audited.As("site.put", SitePut.AnswerAsync)), ("DELETE", Audited.As("site.remove", SiteDelete.AnswerAsync)));
 
-    private static readonly Route _siteChanges = new("/v1/sites/{name}/changes", ("GET", SiteFeed.AnswerAsync));
+    private static readonly Route _siteChanges = new("/v1/sites/{name}/changes", ("GET", SiteFeed.AnswerAsync)) { ForSites = SiteAccess.OfChanges };
 
     private static readonly Route _member = new(
         "/v1/members/{id}",

@@ -30,14 +30,7 @@ internal sealed class TablePut(string table, TableDefinition wanted, bool isForc
             return Plan.Refuse(Problem.Malformed(beyond.Place, $"{beyond.Place} {beyond.Detail}"));
         }
 
-        var own = SiteRow.ReadAll(rows).Own?.Name;
-        if (HomeDefinition.Decide(found?.Definition, after, own, isForced, out var homes) is { } elsewhere)
-        {
-            return Plan.Refuse(new Problem(ProblemCode.TableConflict, $"{elsewhere.Place} {elsewhere.Detail}", elsewhere.Place));
-        }
-
-        after = after with { Homes = homes };
-        if (found is not null && own is not null && SitesDefinition.CheckChange(found.Definition, after, own) is { } belongs)
+        if (SharingChange.Decide(rows, found, isForced, ref after) is { } belongs)
         {
             return Plan.Refuse(new Problem(ProblemCode.TableConflict, $"{belongs.Place} {belongs.Detail}", belongs.Place));
         }

@@ -14,7 +14,7 @@ internal static class Series
     private const int Levels = 4;
 
     /// <summary>A table is shared by eight at most, but a cluster may know more.</summary>
-    private const int Sites = 16;
+    private const int Sites = 7;
 
     private static readonly double[] _quick = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.05, 0.25, 1];
     private static readonly double[] _disk = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1, 5];
@@ -114,7 +114,9 @@ internal static class Series
 
     // Clusters that share tables, and conflicts.
     public static readonly SeriesDefinition SiteLag = Gauge("raftcluster_site_lag_seconds", "For how long something of another site has been missing here; leader only.", Sites, "site");
-    public static readonly SeriesDefinition SiteBacklog = Gauge("raftcluster_site_backlog_revisions", "How many revisions of another site were not looked at yet; leader only.", Sites, "site");
+    public static readonly SeriesDefinition SiteBacklog = Gauge("raftcluster_site_backlog_revisions", "How many revisions of this cluster another site has not confirmed; leader only.", Sites, "site");
+    public static readonly SeriesDefinition SiteBacklogUse = Gauge("raftcluster_site_backlog_ratio", "The age of the oldest revision that another site has not confirmed, as a part of --site-backlog; leader only.", Sites, "site");
+    public static readonly SeriesDefinition SiteClockOffset = Gauge("raftcluster_site_clock_offset_seconds", "How far the clock of another site is ahead of this cluster's; leader only.", Sites, "site");
     public static readonly SeriesDefinition SiteWaiting = Gauge("raftcluster_site_waiting", "1 while the link to another site waits, by why; leader only.", Sites, "site", "reason");
     public static readonly SeriesDefinition ConflictsFound = Counter("raftcluster_conflicts_total", "Versions of rows whose writers did not know of each other, as the node saw them, by what the table does with them.", 5, "strategy");
     public static readonly SeriesDefinition ConflictsOpen = Gauge("raftcluster_conflicts_open", "Rows that have several versions, until a writer replaces them.");

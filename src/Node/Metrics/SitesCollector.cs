@@ -9,19 +9,25 @@ namespace RaftCluster.Node.Metrics;
 /// <param name="sites">The links; null before there are any.</param>
 /// <param name="store">Counts the conflicts of shared tables.</param>
 /// <param name="leaderless">Counts those of tables without a leader.</param>
-internal sealed class SitesCollector(Func<SiteKeeper?> sites, IStateMachine store, LeaderlessNode? leaderless) : ICollector
+/// <param name="time">The clock.</param>
+internal sealed class SitesCollector(Func<SiteKeeper?> sites, IStateMachine store, LeaderlessNode? leaderless, TimeProvider time) : ICollector
 {
     /// <inheritdoc/>
     public ValueTask CollectAsync(Sheet sheet, CancellationToken cancellation)
     {
-        foreach (var (site, link) in sites()?.Links ?? [])
+        if (sites() is { Leads: true } keeper)
         {
-            var state = link.State;
-            sheet.Set(Series.SiteLag, link.Lag.TotalSeconds, site);
-            sheet.Set(Series.SiteBacklog, state.Behind, site);
-            if (state.Waits is not null)
+            using var rows = store.Read();
+            foreach (var (site, link, backlog, _) in keeper.Survey(rows))
             {
-                sheet.Set(Series.SiteWaiting, 1, site, LinkFault.NameOf(state.Reason));
+                sheet.Set(Series.SiteLag, link.Lag(time).TotalSeconds, site.Name);
+                sheet.Set(Series.SiteBacklog, backlog.Revisions, site.Name);
+                sheet.Set(Series.SiteBacklogUse, backlog.Age / keeper.BacklogLimit, site.Name);
+                sheet.Set(Series.SiteClockOffset, link.ClockOffset?.TotalSeconds ?? 0, site.Name);
+                if (link.Fault is { } fault)
+                {
+                    sheet.Set(Series.SiteWaiting, 1, site.Name, LinkFault.NameOf(fault.Reason));
+                }
             }
         }
 

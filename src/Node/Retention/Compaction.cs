@@ -1,3 +1,4 @@
+using RaftCluster.Node.Sites;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Retention;
@@ -6,8 +7,13 @@ namespace RaftCluster.Node.Retention;
 internal static class Compaction
 {
     /// <summary>The oldest revision that a policy keeps of what can be read.</summary>
-    public static long FloorOf(IRowReader rows, RetentionPolicy policy, DateTimeOffset now) =>
-        policy.FloorOf(rows.OldestRevision, rows.Position.Revision, revision => TimeOf(rows, revision), now);
+    public static long FloorOf(IRowReader rows, RetentionPolicy policy, DateTimeOffset now)
+    {
+        var floor = policy.FloorOf(rows.OldestRevision, rows.Position.Revision, revision => TimeOf(rows, revision), now);
+        return policy.SiteBacklog is { } backlog && SiteBacklog.OldestNeeded(rows) is { } needed && needed < floor
+            ? Math.Clamp(FloorOf(rows, new RetentionPolicy(backlog, null), now), needed, floor)
+            : floor;
+    }
 
     private static DateTimeOffset TimeOf(IRowReader rows, long revision)
     {

@@ -127,7 +127,8 @@ public sealed partial class HistoryRetention : IAsyncDisposable
     private long? FloorToKeep()
     {
         using var view = _store.Read();
-        var floor = Compaction.FloorOf(view, _policy, _time.GetUtcNow());
+        // A site that is away must not fill the disk: it can catch up by comparing.
+        var floor = Compaction.FloorOf(view, _policy.SiteBacklog is not null && _room?.Invoke().IsLow == true ? _policy with { SiteBacklog = null } : _policy, _time.GetUtcNow());
         return floor > view.OldestRevision ? floor : null;
     }
 

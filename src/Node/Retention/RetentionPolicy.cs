@@ -5,6 +5,9 @@ namespace RaftCluster.Node.Retention;
 /// <param name="Revisions">How many revisions stay readable behind the newest; null for all.</param>
 public sealed record RetentionPolicy(TimeSpan? Age, long? Revisions)
 {
+    /// <summary>How long revisions stay beyond these bounds when another site still needs them; null for not at all.</summary>
+    public TimeSpan? SiteBacklog { get; init; }
+
     /// <summary>
     /// The oldest revision to keep. One that was the newest at the bound of age stays: a reader of that moment gets what
     /// stood then.

@@ -24,6 +24,12 @@ internal enum LinkReason
     /// <summary>What it tells can't be read.</summary>
     Malformed,
 
+    /// <summary>One of the two sites runs a version that is too old.</summary>
+    Version,
+
+    /// <summary>Its certificate is not trusted, or it does not speak TLS.</summary>
+    Tls,
+
     /// <summary>This cluster can't write what came.</summary>
     Here,
 }
@@ -36,12 +42,16 @@ internal sealed class LinkFault(LinkReason reason, string message) : Exception(m
     /// <summary>Why, in a word.</summary>
     public LinkReason Reason => reason;
 
-    /// <summary>The word for a fault that something on the way threw.</summary>
-    public static LinkReason ReasonOf(Exception fault) => fault switch
+    /// <summary>Explains what something on the way threw.</summary>
+    public static LinkFault Of(Exception fault) => fault switch
     {
-        LinkFault link => link.Reason,
-        HttpRequestException or IOException or OperationCanceledException => LinkReason.Unreachable,
-        _ => LinkReason.Malformed,
+        _ when fault.GetBaseException() is LinkFault link => link,
+        OperationCanceledException => new(LinkReason.Unreachable, "it does not answer in time"),
+        HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } => new(LinkReason.Tls, $"TLS fails: {fault.GetBaseException().Message}"),
+        HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError } =>
+            new(LinkReason.Unreachable, $"it can't be reached: {fault.Message}"),
+        HttpRequestException or IOException => new(LinkReason.Unreachable, $"the connection broke: {fault.GetBaseException().Message}"),
+        _ => new(LinkReason.Malformed, $"its answer can't be read: {fault.Message}"),
     };
 
     /// <summary>A reason as it is written.</summary>

@@ -1,148 +1,194 @@
+using System.Buffers;
 using System.Text;
+using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Sites;
 
-/// <summary>What another site is told of one row.</summary>
-/// <param name="Table">Its table.</param>
-/// <param name="Record">All that is known of it, as <see cref="SharedRecord"/> writes it.</param>
-internal readonly record struct SharedChange(string Table, byte[] Record);
-
-/// <summary>Rows of one transaction, which belong together.</summary>
-/// <param name="Revision">The transaction's revision.</param>
-/// <param name="Rows">The rows.</param>
-internal sealed record SharedTransaction(long Revision, List<SharedChange> Rows);
-
-/// <summary>Reads from this cluster's rows and history what a site is to be told.</summary>
-/// <param name="definitions">Finds tables.</param>
-/// <param name="site">The site.</param>
-/// <param name="own">This cluster.</param>
-internal sealed class SharedChanges(Definitions definitions, SiteRow site, OwnSite own)
+/// <summary>
+/// Reads one page of what a site is to be told. It gets every transaction on the tables that both share, in this cluster's order, also those
+/// that came from third sites. So each transaction follows all that its writer had seen, by whichever link it comes first.
+/// </summary>
+internal sealed class SharedChanges
 {
-    /// <summary>How much is read at a time.</summary>
-    private const long MostBytes = 4 << 20;
+    private const int MostBytes = 1 << 20;
+    private const int MostTransactions = 2000;
 
-    private const int MostTransactions = 1000;
-
-    /// <summary>So many rows are looked at for those that were removed.</summary>
+    /// <summary>A page ends after so many rows or revisions, also when none of them is for the site.</summary>
     private const int MostLooked = 20_000;
 
-    /// <summary>The tables that are shared with the site.</summary>
-    public IEnumerable<Table> Tables(IRowReader rows) => rows
+    private readonly IRowReader _rows;
+    private readonly ulong _asker;
+    private readonly Dictionary<string, Table> _tables;
+    private readonly PageHead _head;
+    private readonly ArrayBufferWriter<byte> _changes = new();
+
+    /// <param name="rows">A read view.</param>
+    /// <param name="definitions">Finds tables.</param>
+    /// <param name="own">This cluster.</param>
+    /// <param name="site">The site that asks.</param>
+    /// <param name="asker">The id that it has now.</param>
+    /// <param name="clock">The cluster's clock.</param>
+    public SharedChanges(IRowReader rows, Definitions definitions, OwnSite own, SiteRow site, ulong asker, TimeProvider clock)
+    {
+        (_rows, _asker) = (rows, asker);
+        _tables = Tables(rows, definitions).Where(table => table.Definition.Sites.Contains(site.Name)).ToDictionary(static table => table.Name, StringComparer.Ordinal);
+        // Positions in the history before a restore confirm nothing of the restored one.
+        site = site.Id == asker ? site : site with { Position = 0, Copied = [] };
+        _head = new PageHead(own, Product.Version, Now(clock), rows.Position.Time, rows.Position.Revision, site.Position,
+        [
+            .. _tables.Values.Select(table => new ToldTable(
+                table.Name,
+                Encoding.UTF8.GetString(DefinitionWriter.Stored(table.Definition)),
+                table.Revision,
+                site.Copied.FirstOrDefault(copy => copy.Table == table.Name && copy.Here == table.Definition.Sharing.Base)?.There ?? 0)),
+        ]);
+    }
+
+    /// <summary>The stages of a copy, by their numbers in <see cref="PageHead.After"/>.</summary>
+    private enum Stage : byte
+    {
+        Rows,
+        Removed,
+        Lost,
+    }
+
+    /// <summary>Whether <see cref="Follow"/> met a definition, of which the site may have to hear.</summary>
+    public bool MetDefinition { get; private set; }
+
+    /// <summary>A clock's time in microseconds since 1970.</summary>
+    public static long Now(TimeProvider clock) => (clock.GetUtcNow() - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
+
+    /// <summary>All shared tables.</summary>
+    public static IEnumerable<Table> Tables(IRowReader rows, Definitions definitions) => rows
         .Range(SystemTables.Tables, KeyRange.All, rows.Position.Revision)
         .Select(row => definitions.Of(Encoding.UTF8.GetString(row.Key.Span), row))
-        .Where(table => table.Definition.Sites.Contains(site.Name));
+        .Where(static table => !table.Definition.Sites.IsEmpty);
 
-    /// <summary>Reads what was written to them.</summary>
-    /// <param name="rows">A read view.</param>
-    /// <param name="from">The first revision.</param>
-    /// <param name="next">The first revision that was not looked at.</param>
-    /// <param name="isDefined">Whether the definition of a table was written: the site may have to hear of it.</param>
-    /// <returns>What the site does not have from its own writes; null when the history does not reach back so far.</returns>
-    public List<SharedTransaction>? Follow(IRowReader rows, long from, out long next, out bool isDefined)
+    /// <summary>Reads whole transactions from a revision on.</summary>
+    public SitePage Follow(long from)
     {
-        (next, isDefined) = (from, false);
-        if (from < rows.OldestRevision)
+        if (from < _rows.OldestRevision || from > _head.Revision)
         {
-            return null;
+            return new SitePage(_head with { Next = from > _head.Revision ? from : 0 }, default);
         }
 
-        var (found, bytes) = (new List<SharedTransaction>(), 0L);
-        using var walk = rows.Changes(new ChangePlace(from));
-        while (found.Count < MostTransactions && bytes < MostBytes && walk.NextTransaction())
+        var (next, found, moved) = (from, 0, false);
+        using var walk = _rows.Changes(new ChangePlace(from));
+        walk.ShowsRanges = true;
+        while (found < MostTransactions && next - from < MostLooked && _changes.WrittenCount < MostBytes && walk.NextTransaction())
         {
-            next = walk.Revision + 1;
-            bytes += walk.Length / 8;
-            var changed = new List<SharedChange>();
+            var before = _changes.WrittenCount;
             while (walk.NextChange())
             {
-                isDefined |= walk.Table.SequenceEqual("$tables"u8);
-                if (walk.Table.SequenceEqual("$versions"u8) && walk.ReadAfter() is { } written && Read(rows, written, walk.Revision) is { } change)
-                {
-                    changed.Add(change);
-                    bytes += change.Record.Length;
-                }
+                moved |= !walk.Table.SequenceEqual("$sites"u8);
+                MetDefinition |= walk.Table.SequenceEqual("$tables"u8);
+                Tell(walk);
             }
 
-            if (changed.Count > 0)
+            next = walk.Revision + 1;
+            if (_changes.WrittenCount > before)
             {
-                found.Add(new SharedTransaction(walk.Revision, changed));
+                SiteChange.Commit.WriteTo(_changes);
+                found++;
             }
         }
 
-        return found;
+        return new SitePage(_head with { Next = next, Moved = moved }, _changes.WrittenMemory);
     }
 
-    /// <summary>Reads the rows of a table as they are now, page by page.</summary>
-    /// <param name="rows">A read view.</param>
-    /// <param name="table">The table.</param>
-    /// <param name="after">The key behind which to begin; empty for the first.</param>
-    /// <param name="last">The last key that was read; null when there is no other.</param>
-    public List<SharedChange> Copy(IRowReader rows, string table, ReadOnlyMemory<byte> after, out byte[]? last)
+    /// <summary>Reads a table as it was at a revision: its rows, its tombstones, and the versions that lost.</summary>
+    /// <param name="name">The table.</param>
+    /// <param name="revision">The revision, at most the view's.</param>
+    /// <param name="after">The end of the page before; empty for the first.</param>
+    /// <returns>Null when the table is not shared with the site.</returns>
+    public SitePage? Copy(string name, long revision, byte[] after)
     {
-        var (found, bytes) = (new List<SharedChange>(), 0L);
-        last = null;
-        var start = after.IsEmpty ? after : (byte[])[.. after.Span, 0];
-        foreach (var row in rows.Range(table, new KeyRange(start, default), rows.Position.Revision))
-        {
-            if (found.Count == MostTransactions || bytes >= MostBytes)
-            {
-                return found;
-            }
-
-            var record = SharedRows.Read(rows, table, row.Key, rows.Position.Revision, own.Id).ToArray();
-            found.Add(new SharedChange(table, record));
-            (last, bytes) = (row.Key.ToArray(), bytes + record.Length);
-        }
-
-        last = null;
-        return found;
-    }
-
-    /// <summary>Reads which rows of a table were removed, page by page: another site may have them still.</summary>
-    /// <param name="rows">A read view.</param>
-    /// <param name="table">The table.</param>
-    /// <param name="after">Where the page before ended; empty for the first.</param>
-    /// <param name="last">Where this one ends; null when there is no other.</param>
-    public static List<SharedChange> CopyRemoved(IRowReader rows, string table, ReadOnlyMemory<byte> after, out byte[]? last)
-    {
-        var (found, looked) = (new List<SharedChange>(), 0);
-        last = null;
-        var range = SharedRows.KeysOf(table);
-        foreach (var row in rows.Range(SystemTables.Versions, after.IsEmpty ? range : range with { Start = (byte[])[.. after.Span, 0] }, rows.Position.Revision))
-        {
-            if (found.Count == MostTransactions || looked == MostLooked)
-            {
-                return found;
-            }
-
-            if (SharedRecord.Read(row.Value) is { Versions.Newest.IsDelete: true } record)
-            {
-                found.Add(new SharedChange(table, record.ToArray()));
-            }
-
-            (last, looked) = (row.Key.ToArray(), looked + 1);
-        }
-
-        last = null;
-        return found;
-    }
-
-    private SharedChange? Read(IRowReader rows, Row written, long revision)
-    {
-        var place = written.Key.Span;
-        var table = Encoding.UTF8.GetString(place[..place.IndexOf((byte)0)]);
-        if (definitions.Find(rows, table, rows.Position.Revision)?.Definition.Sites.Contains(site.Name) != true)
+        if (!_tables.TryGetValue(name, out var table))
         {
             return null;
         }
 
-        var record = SharedRecord.Read(written.Value);
-        // What it wrote itself, and nobody else's write came between, it has.
-        return record.Versions.Versions is [var only] && only.Stamp.Origin == site.Id
-            ? null
-            : new SharedChange(table, record.With(rows.Get(table, record.Key.Span, revision)?.Value).ToArray());
+        if (revision < _rows.OldestRevision)
+        {
+            return new SitePage(_head, default);
+        }
+
+        var (head, looked) = (_head with { Next = revision + 1 }, 0);
+        for (var stage = (Stage)after.FirstOrDefault(); stage <= Stage.Lost; (stage, after) = (stage + 1, []))
+        {
+            var keys = stage == Stage.Rows ? KeyRange.All : SharedRows.KeysOf(name);
+            if (after.Length > 1)
+            {
+                // The place has no table in it, so it can't lead into another one.
+                keys = keys with { Start = (byte[])[.. stage == Stage.Rows ? [] : SharedRows.KeyOf(name, []), .. after.AsSpan(1), 0] };
+            }
+
+            foreach (var row in _rows.Range(stage switch { Stage.Rows => name, Stage.Removed => SystemTables.Versions, _ => SystemTables.Conflicts }, keys, revision))
+            {
+                Copy(table, stage, row, revision);
+                if (++looked == MostLooked || _changes.WrittenCount >= MostBytes / 2)
+                {
+                    return new SitePage(head with { After = [(byte)stage, .. row.Key.Span[(stage == Stage.Rows ? 0 : name.Length + 1)..]] }, _changes.WrittenMemory);
+                }
+            }
+        }
+
+        return new SitePage(head, _changes.WrittenMemory);
+    }
+
+    private void Copy(Table table, Stage stage, Row row, long revision)
+    {
+        switch (stage)
+        {
+            case Stage.Rows:
+                var stored = _rows.Get(SystemTables.Versions, SharedRows.KeyOf(table.Name, row.Key.Span), revision);
+                Add(SiteChangeKind.Row, table, SharedRows.Of(row.Key, stored?.Value, row.Value, table.Definition.Sharing.Base));
+                break;
+            case Stage.Removed when SharedRecord.Read(row.Value) is { Versions.Newest.IsDelete: true } removed:
+                Add(SiteChangeKind.Row, table, removed);
+                break;
+            case Stage.Lost:
+                Add(SiteChangeKind.Lost, table, ConflictRecord.Read(row.Value));
+                break;
+        }
+    }
+
+    private void Tell(IChangeWalk walk)
+    {
+        var isRecord = walk.Table.SequenceEqual("$versions"u8);
+        if (!(isRecord || walk.Table.SequenceEqual("$conflicts"u8)) || walk.Kind is ChangeOperation.Delete or ChangeOperation.Clear)
+        {
+            return;
+        }
+
+        var end = walk.Key.IndexOf((byte)0);
+        if (end == walk.Key.Length - 1
+            || !_tables.TryGetValue(Encoding.UTF8.GetString(walk.Key[..end]), out var table)
+            || walk.Revision <= table.Definition.Sharing.Since
+            || walk.ReadAfter() is not { } written)
+        {
+            return;
+        }
+
+        if (!isRecord)
+        {
+            Add(SiteChangeKind.Lost, table, ConflictRecord.Read(written.Value));
+        }
+        else if (SharedRecord.SenderOf(written.Value.Span) is var sender && (sender == 0 || sender != _asker))
+        {
+            var record = SharedRecord.Read(written.Value);
+            Add(SiteChangeKind.Row, table, record.With(_rows.Get(table.Name, record.Key.Span, walk.Revision)?.Value));
+        }
+    }
+
+    private void Add(SiteChangeKind kind, Table table, SharedRecord record)
+    {
+        if (record.Versions.Newest is not null)
+        {
+            new SiteChange(kind, table.Name, record.ToArray()).WriteTo(_changes);
+        }
     }
 }

@@ -1,128 +1,179 @@
 using System.Collections.Concurrent;
-using System.Net.Http.Headers;
-using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consistency;
+using RaftCluster.Node.Configuration;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Sites;
 
-/// <summary>Keeps the links to the other sites, on the node that leads. A cluster that shares nothing has none, and this does nothing but look.</summary>
+/// <summary>Another site, as the leader knows it.</summary>
+/// <param name="Row">Its row.</param>
+/// <param name="Link">The way from there.</param>
+/// <param name="Backlog">The way to there.</param>
+/// <param name="Tables">The tables that are shared with it.</param>
+internal sealed record SiteStatus(SiteRow Row, LinkState Link, SiteBacklog Backlog, IReadOnlyList<string> Tables);
+
+/// <summary>Keeps this site's identity and its links, on the node that leads. In a cluster that shares nothing it only looks.</summary>
 internal sealed class SiteKeeper : IAsyncDisposable
 {
     private static readonly TimeSpan _look = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan _proposal = TimeSpan.FromSeconds(5);
 
-    private readonly IConsensus _consensus;
-    private readonly IStateMachine _store;
-    private readonly History _history;
-    private readonly string? _stated;
-    private readonly SiteTokens _tokens;
-    private readonly TimeProvider _time;
+    private readonly LocalSite _local;
+    private readonly NodeOptions _options;
+    private readonly ILogger _log;
     private readonly CancellationTokenSource _stop = new();
+    private readonly SemaphoreSlim _wake = new(0);
+    private readonly TaskCompletionSource _named = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly ConcurrentDictionary<string, (SiteLink Link, CancellationTokenSource Stop, Task Run)> _links = new(StringComparer.Ordinal);
-    private readonly HttpClient _http;
-    private readonly LostVersions _lost;
     private readonly Task _run;
 
-    /// <param name="consensus">Tells who leads.</param>
-    /// <param name="store">The rows.</param>
-    /// <param name="history">The cluster's id.</param>
-    /// <param name="stated">The name that the node's options give this site; null for none.</param>
-    /// <param name="tokens">What other sites want to be shown.</param>
-    /// <param name="http">Makes connections to other sites.</param>
-    /// <param name="time">The clock.</param>
-    public SiteKeeper(IConsensus consensus, IStateMachine store, History history, string? stated, SiteTokens tokens, HttpMessageHandler http, TimeProvider time)
+    /// <param name="local">This cluster.</param>
+    /// <param name="options">The node's options.</param>
+    /// <param name="log">Told how the links are.</param>
+    public SiteKeeper(LocalSite local, NodeOptions options, ILogger log)
     {
-        (_consensus, _store, _history, _stated, _tokens, _time) = (consensus, store, history, stated, tokens, time);
-        _http = new HttpClient(http) { Timeout = Timeout.InfiniteTimeSpan };
-        _lost = new LostVersions(consensus, store, time);
-        _run = RunAsync();
-    }
-
-    /// <summary>Sends a request to a site, with the token that it wants.</summary>
-    /// <exception cref="LinkFault">The token can't be read.</exception>
-    public Task<HttpResponseMessage> SendAsync(string site, HttpRequestMessage request, CancellationToken stop)
-    {
-        if (_tokens.Find(site) is { } token)
+        (_local, _options, _log, Client) = (local, options, log, new SiteClient(options));
+        if (FindNewIdentity() is null)
         {
-            request.Headers.Authorization = new AuthenticationHeaderValue("Bearer", token);
+            _named.SetResult();
         }
 
-        return _http.SendAsync(request, HttpCompletionOption.ResponseContentRead, stop);
+        var lost = new LostVersions(local.Consensus, local.Store, local.Time);
+        var tombstones = new Tombstones(local, site => _links.TryGetValue(site, out var link) ? link.Link.State.Settled : null);
+        // That is hourly with the default of a week.
+        var sweep = TimeSpan.FromSeconds(Math.Clamp(options.SiteBacklog.TotalSeconds / (7 * 24), 1, 3600));
+        _run = Task.WhenAll(
+            RepeatAsync(() => _wake.WaitAsync(_look, _stop.Token), KeepAsync),
+            RepeatAsync(() => Task.Delay(_look, local.Time, _stop.Token), () => Leads ? lost.KeepAsync(_stop.Token).AsTask() : Task.CompletedTask),
+            RepeatAsync(() => Task.Delay(sweep, local.Time, _stop.Token), () => _links.IsEmpty ? Task.CompletedTask : tombstones.SweepAsync(_stop.Token)));
     }
 
-    /// <summary>The link to a site; null when this node has none.</summary>
-    public SiteLink? Find(string site) => _links.TryGetValue(site, out var link) ? link.Link : null;
+    /// <summary>Sends requests to other sites.</summary>
+    public SiteClient Client { get; }
 
-    /// <summary>All links of this node, by site.</summary>
-    public IEnumerable<(string Site, SiteLink Link)> Links => _links.Select(static link => (link.Key, link.Value.Link));
+    /// <summary>For how long history is kept for a site that has not confirmed it.</summary>
+    public TimeSpan BacklogLimit => _options.SiteBacklog;
+
+    /// <summary>False until a restored site has its new id. With the old one, a write would claim to have seen what the restore lost.</summary>
+    public bool IsNamed => _named.Task.IsCompleted;
+
+    /// <summary>Whether this node keeps the links.</summary>
+    public bool Leads => _local.Consensus.LedTerm != 0;
+
+    /// <summary>Waits for <see cref="IsNamed"/>.</summary>
+    /// <returns>False when it was cancelled first.</returns>
+    public async Task<bool> WaitForNameAsync(CancellationToken cancellation)
+    {
+        Wake();
+        await _named.Task.WaitAsync(cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return IsNamed;
+    }
+
+    /// <summary>Has it look at the sites now.</summary>
+    public void Wake() => _ = _wake.CurrentCount == 0 && !_stop.IsCancellationRequested ? _wake.Release() : 0;
+
+    /// <summary>Tells how the other sites are.</summary>
+    public List<SiteStatus> Survey(IRowReader rows)
+    {
+        var (sites, found) = (SiteRow.ReadAll(rows).Others, new List<SiteStatus>());
+        var tables = sites.IsEmpty ? [] : SharedChanges.Tables(rows, _local.Definitions).ToList();
+        foreach (var site in sites)
+        {
+            var state = _links.TryGetValue(site.Name, out var link)
+                ? link.Link.State
+                : new LinkState(new LinkFault(LinkReason.Starting, "it was not asked yet"), _local.Time.GetTimestamp());
+            var shared = tables.FindAll(table => table.Definition.Sites.Contains(site.Name));
+            found.Add(new SiteStatus(site, state, SiteBacklog.Of(rows, shared, state.Confirmed ?? site.Confirmed, _local.Now), shared.ConvertAll(static table => table.Name)));
+        }
+
+        return found;
+    }
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();
         await _run;
-        _http.Dispose();
+        await EndAsync(_links.Keys);
+        Client.Dispose();
+        _wake.Dispose();
         _stop.Dispose();
     }
 
-    private async Task RunAsync()
+    private async Task RepeatAsync(Func<Task> pause, Func<Task> act)
     {
-        using var timer = new PeriodicTimer(_look, _time);
-        try
+        while (!_stop.IsCancellationRequested)
         {
-            while (await timer.WaitForNextTickAsync(_stop.Token))
+            try
             {
-                await KeepAsync();
+                await pause();
+                await act();
             }
-        }
-        catch (OperationCanceledException) when (_stop.IsCancellationRequested)
-        {
-            // The node stops.
-        }
-        finally
-        {
-            await EndAsync(_links.Keys);
+            catch (Exception ended) when (ended is LinkFault or OperationCanceledException)
+            {
+                // The node stops, or a write failed: whoever leads tries again.
+            }
+            catch (StorageException failed)
+            {
+                _local.Consensus.Fail(failed);
+                return;
+            }
         }
     }
 
-    private async ValueTask KeepAsync()
+    private async Task KeepAsync()
     {
-        if (_consensus.LedTerm == 0)
+        if (!Leads)
         {
             await EndAsync(_links.Keys);
             return;
         }
 
+        await NameAsync();
         string[] wanted;
-        Operation? name = null;
-        using (var rows = _store.Read())
+        using (var rows = _local.Store.Read())
         {
-            var (own, others) = SiteRow.ReadAll(rows);
-            wanted = [.. others.Select(static site => site.Name)];
-            if ((own?.Name ?? _stated) is { } called && own?.Id != _history.ClusterId)
-            {
-                // New here, or restored: what a cluster of another id had written must not be taken for this one's.
-                name = new OwnSite(called, _history.ClusterId).ToPut();
-            }
-        }
-
-        if (name is not null)
-        {
-            using var limit = new CancellationTokenSource(_proposal, _time);
-            _ = await _consensus.ProposeAsync(
-                EntryCodec.EncodeTransactionOf(EntryFormats.OfLeaderless, Transaction.Of(name)), Durability.Quorum, limit.Token);
+            wanted = [.. SiteRow.ReadAll(rows).Others.Select(static site => site.Name)];
         }
 
         await EndAsync(_links.Keys.Except(wanted));
         foreach (var site in wanted.Where(site => !_links.ContainsKey(site)))
         {
-            var link = new SiteLink(site, _consensus, _store, _http, () => _tokens.Find(site), _time);
+            var link = new SiteLink(site, _local, Client, _log);
             var stop = CancellationTokenSource.CreateLinkedTokenSource(_stop.Token);
             _links[site] = (link, stop, Task.Run(() => link.RunAsync(stop.Token)));
         }
+    }
 
-        await _lost.KeepAsync(_stop.Token);
+    private async Task NameAsync()
+    {
+        try
+        {
+            if (FindNewIdentity() is { } naming)
+            {
+                _ = await _local.ProposeAsync(naming, _stop.Token);
+            }
+        }
+        catch (LinkFault fault) when (fault.Reason == LinkReason.Version)
+        {
+            // Old nodes are still there, so no table is shared, and writes needn't wait for a name.
+        }
+
+        _ = _named.TrySetResult();
+    }
+
+    /// <summary>The transaction that names a new or restored site; null when this one is as it should be.</summary>
+    private Transaction? FindNewIdentity()
+    {
+        using var rows = _local.Store.Read();
+        var own = OwnSite.Read(rows);
+        if ((own?.Name ?? _options.Site) is not { } name || own?.Cluster == _options.ClusterId)
+        {
+            return null;
+        }
+
+        var revision = rows.Get(SystemTables.Sites, OwnSite.Key, rows.Position.Revision)?.Revision ?? 0;
+        var unchanged = Condition.OnNumber(SystemTables.Sites, OwnSite.Key.ToArray(), ConditionSubject.Revision, Comparison.Equal, revision);
+        return new Transaction([], [unchanged], [OwnSite.For(name, _options.ClusterId, own).ToPut()], []);
     }
 
     private async ValueTask EndAsync(IEnumerable<string> sites)

@@ -1,61 +1,39 @@
+using System.Buffers;
 using System.Globalization;
-using System.Net.Http.Headers;
-using System.Text.Json;
-using RaftCluster.Node.Consensus;
-using RaftCluster.StateMachine;
+using RaftCluster.Node.Configuration;
+using RaftCluster.StateMachine.Sites;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Sites;
 
-/// <summary>How a link is.</summary>
-/// <param name="Heard">When the site answered last, by the steady clock; null for never.</param>
-/// <param name="Behind">How many of its revisions were not looked at yet.</param>
-/// <param name="Waits">Why the link waits; null when it does not.</param>
-/// <param name="Reason">The same in a word.</param>
-internal sealed record LinkState(long? Heard, long Behind, string? Waits, LinkReason Reason)
-{
-    /// <summary>When all that the site had was here, by the steady clock: its end is now while nothing is left. Null for never.</summary>
-    public long? Whole { get; init; }
-
-    /// <summary>For how long something of the site has been missing here.</summary>
-    /// <param name="time">The clock.</param>
-    /// <param name="begun">When the link was begun.</param>
-    public TimeSpan Lag(TimeProvider time, long begun) => Waits is null && Behind == 0 ? TimeSpan.Zero : time.GetElapsedTime(Whole ?? begun);
-}
-
-/// <summary>
-/// Brings what another site wrote into this cluster, on the node that leads. A row is merged, not written, so nothing goes wrong when it
-/// comes twice, late, or by way of a third site.
-/// </summary>
+/// <summary>Brings the changes of another site into this cluster, on the node that leads.</summary>
 /// <param name="name">The site.</param>
-/// <param name="consensus">Proposes what came.</param>
-/// <param name="store">The rows.</param>
-/// <param name="http">Asks the site.</param>
-/// <param name="token">What it wants to be shown; null for nothing.</param>
-/// <param name="time">The clock.</param>
-internal sealed class SiteLink(string name, IConsensus consensus, IStateMachine store, HttpClient http, Func<string?> token, TimeProvider time)
+/// <param name="local">This cluster.</param>
+/// <param name="client">Asks the site.</param>
+/// <param name="log">Told when the link stops and goes on.</param>
+internal sealed partial class SiteLink(string name, LocalSite local, SiteClient client, ILogger log)
 {
-    private const int MostOperations = 1000;
-    private static readonly TimeSpan _wait = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan _answer = TimeSpan.FromSeconds(30);
-    private static readonly TimeSpan _pause = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan _proposal = TimeSpan.FromSeconds(10);
+    /// <summary>A confirmation of so many revisions is stored for its own sake, so that their history can go.</summary>
+    private const long WorthNoting = 1000;
 
-    /// <summary>How far another site's clock may be ahead: what it wrote would win for as long.</summary>
-    private static readonly TimeSpan _mostAhead = TimeSpan.FromSeconds(60);
+    /// <summary>While writes keep coming, they gather for so long. Few large entries cost less than many small ones.</summary>
+    private static readonly TimeSpan _gather = TimeSpan.FromMilliseconds(10);
 
-    /// <summary>So many revisions without anything for this site are noted, so that a later start needn't look at them again.</summary>
-    private const long WorthNoting = 100_000;
+    private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan _silence = SiteClient.Poll + TimeSpan.FromSeconds(4);
 
-    private long _next;
+    private readonly HeardTables _tables = new(local);
+    private readonly Queue<TimeSpan> _offsets = new();
+    private (long Row, long Next, bool Moved, long Noted) _cursor;
+    private (long Revision, long At) _goal;
+    private TableCopy? _copy;
+    private bool _isAtRest;
     private int _turn;
+    private int _failures;
+    private int _timeouts;
 
-    private readonly long _begun = time.GetTimestamp();
-
-    /// <summary>For how long something of the site has been missing here.</summary>
-    public TimeSpan Lag => State.Lag(time, _begun);
-
-    /// <summary>How it is.</summary>
-    public LinkState State { get; private set; } = new(null, 0, "it was not asked yet", LinkReason.Starting);
+    /// <summary>How it is. Safe from any thread.</summary>
+    public LinkState State { get; private set; } = new(new LinkFault(LinkReason.Starting, "it was not asked yet"), local.Time.GetTimestamp());
 
     /// <summary>Runs while this node leads.</summary>
     public async Task RunAsync(CancellationToken stop)
@@ -65,16 +43,25 @@ internal sealed class SiteLink(string name, IConsensus consensus, IStateMachine 
             try
             {
                 await StepAsync(stop);
+                (_failures, _timeouts) = (0, 0);
             }
-            catch (OperationCanceledException) when (stop.IsCancellationRequested)
+            catch (StorageException failed)
             {
+                local.Consensus.Fail(failed);
                 return;
             }
-            catch (Exception failed) when (failed is HttpRequestException or IOException or JsonException or OperationCanceledException or InvalidOperationException or InvariantException or LinkFault)
+            catch (Exception failed) when (failed is not OutOfMemoryException)
             {
-                State = State with { Waits = failed is OperationCanceledException ? "it does not answer in time" : failed.Message, Reason = LinkFault.ReasonOf(failed) };
-                _turn++;
-                await Task.Delay(_pause, time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                // Nothing that another site answers may end the link, or the node.
+                var fault = LinkFault.Of(failed);
+                if (!stop.IsCancellationRequested && fault.Reason != LinkReason.Starting)
+                {
+                    Report(fault);
+                }
+
+                (_turn, _failures, _isAtRest) = (_turn + 1, Math.Min(_failures + 1, 10), false);
+                _timeouts += failed is OperationCanceledException ? 1 : 0;
+                await Task.Delay(_pause * _failures, local.Time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }
@@ -82,146 +69,207 @@ internal sealed class SiteLink(string name, IConsensus consensus, IStateMachine 
     private async Task StepAsync(CancellationToken stop)
     {
         var (own, site) = Read();
-        _next = Math.Max(_next, site.Position + 1);
-        var heard = await AskAsync(own, site, $"from={_next.ToString(CultureInfo.InvariantCulture)}&wait={(State.Heard is null ? 0 : (int)_wait.TotalSeconds)}s", stop);
-        Check(heard, own);
-        var id = ulong.Parse(heard.Id, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
-        if (site.Id is { } before && before != id)
+        _cursor = _cursor.Row == site.Revision ? _cursor : (site.Revision, site.Position + 1, false, local.Time.GetTimestamp());
+        var from = _cursor.Next;
+        var wait = Duration.Format(_isAtRest ? SiteClient.Poll : TimeSpan.Zero);
+        var page = await AskAsync(own, site, string.Create(CultureInfo.InvariantCulture, $"from={from}&wait={wait}"), stop);
+        var head = page.Head;
+        _isAtRest = false;
+        if (head.Site.Id != site.Id || head.Next == 0)
         {
-            // It was restored from a backup, and its revisions are others now: all tables are compared anew.
-            _next = heard.Revision + 1;
-            await ProposeAsync([[(site with { Id = id, Copied = [], Position = heard.Revision }).ToPut()]], stop);
+            await BeginAnewAsync(site, head, stop);
             return;
         }
 
-        var missing = await new HeardTables(heard, own, store, ProposeAsync).DefineAsync(stop);
-        foreach (var table in heard.Tables.Keys.Where(table => !site.Copied.Contains(table)))
+        if (head.Revision < from - 1)
         {
-            await CopyAsync(own, site, table, stop);
-            site = site with { Copied = site.Copied.Add(table) };
-            await ProposeAsync([[site.ToPut()]], stop);
+            throw new LinkFault(
+                LinkReason.OtherSite,
+                $"it is at revision {head.Revision}, and had come to {from - 1}: its folders were set back. Restore it from a backup of itself, which gives it a new id");
         }
 
-        if (heard.Next == 0)
+        var (tables, problem) = await _tables.DefineAsync(own, site, head, stop);
+        Report(problem);
+        var followed = tables.FindAll(table => site.Copied.Contains(table.Copy));
+        // A table joins those that are followed at their revision, so that no transaction is cut between them.
+        var missing = tables.Except(followed).Where(table => followed.Count == 0 || table.Told.Revision < from).ToList();
+        if (missing.Count > 0)
         {
-            // Its history does not reach back so far: all tables are compared anew.
-            _next = heard.Revision + 1;
-            await ProposeAsync([[(site with { Copied = [], Position = heard.Revision }).ToPut()]], stop);
+            await CopyAsync(own, site, missing, followed.Count == 0 ? null : from - 1, head, stop);
             return;
         }
 
-        var changes = heard.Transactions.Select(transaction => Merges(heard, transaction.Rows)).ToList();
-        if (changes.Count > 0 || heard.Next - site.Position > WorthNoting || site.Id != id)
+#if CHAOS
+        page = StateMachine.Mutant.Is(StateMachine.SiteMutants.IgnorePosition) && _failures > 0 ? new SitePage(head with { Next = head.Revision + 1 }, default) : page;
+#endif
+        var count = await FollowAsync(site, page, followed, stop);
+        foreach (var table in followed.Where(table => table.Told.Revision < head.Next))
         {
-            changes.Add([(site with { Position = heard.Next - 1, Id = id }).ToPut()]);
-            await ProposeAsync(changes, stop);
+            await _tables.TakeHomesAsync(table, own.Name, name, stop);
         }
 
-        if (heard.Next > heard.Revision)
+        Advance(head, followed, tables.Except(followed).FirstOrDefault()?.Here.Name);
+        if (_isAtRest && count > 1)
         {
-            await new HeardTables(heard, own, store, ProposeAsync).TakeHomesAsync(stop);
+            await Task.Delay(_gather, local.Time, stop);
         }
-
-        _next = heard.Next;
-        var (now, behind) = (time.GetTimestamp(), Math.Max(0, heard.Revision - heard.Next + 1));
-        State = new LinkState(now, behind, missing, LinkReason.Definition) { Whole = behind == 0 && missing is null ? now : State.Whole };
     }
 
-    private async Task CopyAsync(OwnSite own, SiteRow site, string table, CancellationToken stop)
+    /// <summary>The site is new, or restored, or has dropped history that is missing here: all tables are to be compared.</summary>
+    private async Task BeginAnewAsync(SiteRow site, PageHead head, CancellationToken stop)
     {
-        await CopyAsync(own, site, table, "", stop);
-        await CopyAsync(own, site, table, "&removed=true", stop);
+        if (!site.Copied.IsEmpty)
+        {
+            LogCompares(log, name, head.Site.Id == site.Id ? "has dropped changes that are missing here" : "was restored");
+        }
+
+        State = State with { Settled = null };
+        _ = await local.ApplyAsync(site with { Id = head.Site.Id, Lineage = head.Site.Lineage, Position = head.Revision, Copied = [], Confirmed = head.Confirmed }, default, [], stop);
     }
 
-    private async Task CopyAsync(OwnSite own, SiteRow site, string table, string which, CancellationToken stop)
+    private async Task CopyAsync(OwnSite own, SiteRow site, List<LinkedTable> tables, long? revision, PageHead head, CancellationToken stop)
     {
-        string? after = "";
-        do
+        if (_copy is not { } copy || !copy.IsOf(site, tables) || (revision ?? copy.Revision) != copy.Revision)
         {
-            var page = await AskAsync(own, site, $"copy={Uri.EscapeDataString(table)}&after={Uri.EscapeDataString(after)}{which}", stop);
-            await ProposeAsync([.. page.Transactions.SelectMany(static all => all.Rows.Chunk(100)).Select(rows => Merges(page, rows))], stop);
-            after = page.After;
+            _copy = copy = new TableCopy(local, site.Id, revision ?? head.Revision, tables.ConvertAll(static table => table.Copy));
         }
-        while (after is not null);
+
+        await copy.RunAsync(site, tables, AskForCopyAsync, stop);
+        if (copy.IsOutrun && revision is not null)
+        {
+            await BeginAnewAsync(Read().Site, head, stop);
+        }
+
+        _copy = null;
+
+        Task<SitePage> AskForCopyAsync(string query)
+        {
+            State = State with { Copying = copy.Table };
+            return AskAsync(own, site, query, stop);
+        }
     }
 
-    private static List<Operation> Merges(SiteChanges heard, IEnumerable<SharedChange> rows) =>
-        [.. rows.Select(row => HeardRow.Merge(row, heard.Tables.Keys))];
-
-    private void Check(SiteChanges heard, OwnSite own)
+    /// <summary>Applies a page.</summary>
+    /// <returns>How many transactions it had.</returns>
+    private async Task<int> FollowAsync(SiteRow site, SitePage page, List<LinkedTable> followed, CancellationToken stop)
     {
-        var ahead = DateTimeOffset.UnixEpoch.AddMicroseconds(heard.Time) - time.GetUtcNow();
-        if (heard.Site != name)
+        var (head, tables) = (page.Head, followed.ToDictionary(static table => table.Here.Name, static table => table.Here, StringComparer.Ordinal));
+        var (changes, count, now) = (new ArrayBufferWriter<byte>(page.Changes.Length + 1), 0, local.Now);
+        var (hasRows, isAwaited) = (false, false);
+        using (var rows = local.Store.Read())
         {
-            throw new LinkFault(LinkReason.OtherSite, $"the cluster at its address is called {heard.Site}");
+            foreach (var change in SiteChange.ReadAll(page.Changes))
+            {
+                if (change.Kind == SiteChangeKind.Commit)
+                {
+                    change.WriteTo(changes);
+                    count++;
+                }
+                else if (tables.TryGetValue(change.Table, out var table))
+                {
+                    var record = HeardChanges.Check(change, table, now);
+                    // A write that was sent to its home is answered when the position has passed it.
+                    isAwaited |= !table.Definition.Homes.IsEmpty;
+                    if (table.Definition.Sites.Length == 2 || HeardChanges.IsNew(rows, table, change.Kind, record))
+                    {
+                        change.WriteTo(changes);
+                        hasRows = true;
+                    }
+                }
+            }
         }
 
-        if (heard.Site == own.Name || heard.Id == own.Id.ToString("x16", CultureInfo.InvariantCulture))
+        // The changes of a table that is not followed are skipped, so its copy must not count again.
+        var copied = site.Copied.RemoveAll(copy => head.Tables.All(told => told.Name != copy.Table))
+            .Select(copy => tables.ContainsKey(copy.Table) ? copy : copy with { Here = 0 }).ToList();
+        var moved = _cursor.Moved || head.Moved;
+        var isDue = (moved || head.Confirmed - site.Confirmed >= WorthNoting) && !head.Tables.IsEmpty && local.Time.GetElapsedTime(_cursor.Noted) >= SiteClient.Poll / 2;
+        if (hasRows || isAwaited || isDue || !copied.SequenceEqual(site.Copied))
         {
-            throw new LinkFault(LinkReason.OtherSite, "the cluster at its address is this one");
+            _ = await local.ApplyAsync(
+                site with { Position = head.Next - 1, Confirmed = head.Confirmed, Copied = [.. copied] }, hasRows ? changes.WrittenMemory : default, tables.Values, stop);
         }
 
-        if (ahead > _mostAhead)
+        _cursor = _cursor with { Next = head.Next, Moved = moved };
+        return count;
+    }
+
+    private void Advance(PageHead head, List<LinkedTable> followed, string? toCopy)
+    {
+        var (now, behind) = (local.Time.GetTimestamp(), head.Revision - head.Next + 1);
+        var whole = State.Whole;
+        if (State.Fault is null && toCopy is null && (behind == 0 || head.Next > _goal.Revision))
         {
-            throw new LinkFault(LinkReason.Clock, $"its clock is {(int)ahead.TotalSeconds} s ahead: what it writes would win for as long");
+            // A link that never quite catches up has still all of an earlier moment.
+            whole = behind == 0 ? now : Math.Max(whole, _goal.At);
+            _goal = (head.Revision, now);
         }
+
+        _isAtRest = behind == 0 && toCopy is null;
+        State = State with
+        {
+            Behind = behind,
+            Whole = whole,
+            Copying = toCopy,
+            Settled = behind == 0 ? head with { Tables = [.. followed.Select(static table => table.Told)] } : State.Settled,
+        };
+    }
+
+    private async Task<SitePage> AskAsync(OwnSite own, SiteRow site, string query, CancellationToken stop)
+    {
+        // A huge transaction takes the other site long to read, so every fifth try is patient.
+        var page = await client.AskAsync(own, name, site.Urls[_turn % site.Urls.Length], query, _timeouts % 5 == 4 ? _silence * 10 : _silence, stop);
+        var head = page.Head;
+        if (head.Site.Name != name)
+        {
+            throw new LinkFault(LinkReason.OtherSite, $"the cluster at its address is called {head.Site.Name}");
+        }
+
+        if (site.Id != 0 && head.Site.Lineage != site.Lineage)
+        {
+            throw new LinkFault(
+                LinkReason.OtherSite,
+                $"another cluster than before is called {name}. If it replaces a lost one, run 'raftctl site remove {name}' and add it anew; otherwise rename it");
+        }
+
+        // An answer that was long on its way makes the clock look late, so the quickest of the last ones counts.
+        var ahead = TimeSpan.FromMicroseconds(head.Clock - local.Now);
+        _offsets.Enqueue(ahead);
+        _ = _offsets.Count > 4 && _offsets.TryDequeue(out _);
+        State = State with { Heard = local.Time.GetTimestamp(), Version = head.Version, ClockOffset = _offsets.Max(), Confirmed = head.Confirmed };
+        return ahead <= HeardChanges.MostAhead
+            ? page
+            : throw new LinkFault(LinkReason.Clock, $"its clock is {(long)ahead.TotalSeconds} s ahead of this site's, so its writes would win for as long: set the clocks");
     }
 
     private (OwnSite Own, SiteRow Site) Read()
     {
-        using var rows = store.Read();
-        var (own, others) = SiteRow.ReadAll(rows);
-        return (own ?? throw new LinkFault(LinkReason.Here, "this site has no name: 'raftctl site name NAME'"), others.First(other => other.Name == name));
+        using var rows = local.Store.Read();
+        return (
+            OwnSite.Read(rows) ?? throw new LinkFault(LinkReason.Here, "this site has no name: 'raftctl site name NAME'"),
+            SiteRow.Read(rows, name) ?? throw new LinkFault(LinkReason.Starting, "it was removed"));
     }
 
-    private async Task<SiteChanges> AskAsync(OwnSite own, SiteRow site, string query, CancellationToken stop)
+    private void Report(LinkFault? fault)
     {
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        limit.CancelAfter(_answer);
-        var url = site.Urls[_turn % site.Urls.Length];
-        using var request = new HttpRequestMessage(HttpMethod.Get, new Uri(url, $"/v1/sites/{own.Name}/changes?{query}"));
-        if (token() is { } secret)
+        if (fault is not null && fault.Reason != State.Fault?.Reason)
         {
-            request.Headers.Authorization = new AuthenticationHeaderValue("Bearer", secret);
+            LogWaits(log, name, fault.Message);
+        }
+        else if (fault is null && State.Fault is not null)
+        {
+            LogWorks(log, name);
         }
 
-        using var answer = await http.SendAsync(request, limit.Token);
-        if (!answer.IsSuccessStatusCode)
-        {
-            throw new LinkFault(LinkReason.Refused, $"it refuses: {await answer.Content.ReadAsStringAsync(limit.Token)}");
-        }
-
-        await using var body = await answer.Content.ReadAsStreamAsync(limit.Token);
-        return await JsonSerializer.DeserializeAsync(body, SiteJson.Default.SiteChanges, limit.Token) ?? throw new JsonException("it answers nothing");
+        State = State with { Fault = fault };
     }
 
-    /// <summary>Proposes operations as transactions in their order, together.</summary>
-    private Task ProposeAsync(List<List<Operation>> transactions, CancellationToken stop) => ProposeAsync(
-        [.. transactions.SelectMany(static operations => operations.Chunk(MostOperations)).Select(static operations => Transaction.Of(operations))], stop);
+    [LoggerMessage(2301, LogLevel.Warning, "the link to the site {Site} waits: {Why}")]
+    private static partial void LogWaits(ILogger log, string site, string why);
 
-    private async Task ProposeAsync(IReadOnlyList<Transaction> transactions, CancellationToken stop)
-    {
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        limit.CancelAfter(_proposal);
-        var encoded = transactions.Select(static transaction => EntryCodec.EncodeTransactionOf(EntryFormats.OfLeaderless, transaction)).ToList();
-        if (encoded.Count == 0)
-        {
-            return;
-        }
+    [LoggerMessage(2302, LogLevel.Information, "the link to the site {Site} works")]
+    private static partial void LogWorks(ILogger log, string site);
 
-        if (await consensus.AllowAsync(EntryFormats.OfLeaderless, limit.Token) is { } refused)
-        {
-            throw new LinkFault(LinkReason.Here, $"not all nodes here can apply it yet: {refused}");
-        }
-
-        var asked = encoded.ConvertAll(transaction => consensus.ProposeAsync(transaction, Durability.Quorum, limit.Token, held: true).AsTask());
-        consensus.ProposeHeld();
-        foreach (var proposal in await Task.WhenAll(asked))
-        {
-            if (proposal is not Proposal.Done { Outcome: Outcome.Transacted })
-            {
-                throw new LinkFault(LinkReason.Here, $"it could not be written here: {proposal}");
-            }
-        }
-    }
+    [LoggerMessage(2303, LogLevel.Warning, "the site {Site} {Why}: all tables that are shared with it are compared")]
+    private static partial void LogCompares(ILogger log, string site, string why);
 }

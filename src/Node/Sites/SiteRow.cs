@@ -1,99 +1,80 @@
 using System.Collections.Immutable;
-using System.Globalization;
 using System.Text;
 using System.Text.Json;
-using RaftCluster.Node.Tables;
+using System.Text.Json.Serialization;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Sites;
 
 /// <summary>Another cluster that tables are shared with, as its row in <c>$sites</c> says.</summary>
-/// <param name="Name">Its name.</param>
 /// <param name="Urls">The HTTP APIs of its nodes.</param>
-/// <param name="Id">The id that its writes are stamped with; null before it was heard.</param>
-/// <param name="Position">Up to which of its revisions its changes are here.</param>
-/// <param name="Copied">The tables of which all rows that were there before are here.</param>
-internal sealed record SiteRow(string Name, ImmutableArray<Uri> Urls, ulong? Id, long Position, ImmutableArray<string> Copied)
+/// <param name="Position">The revision of that cluster up to which its changes are here.</param>
+/// <param name="Copied">The tables whose earlier rows are here, too. Only these are followed.</param>
+/// <param name="Id">The id that its writes are stamped with; 0 before it was heard.</param>
+/// <param name="Lineage">Its first id, which a restore keeps; 0 before it was heard.</param>
+/// <param name="Confirmed">The revision of this cluster up to which it has said that it has the changes.</param>
+internal sealed record SiteRow(ImmutableArray<Uri> Urls, long Position, ImmutableArray<CopiedTable> Copied, ulong Id = 0, ulong Lineage = 0, long Confirmed = 0)
 {
+    /// <summary>Its name: the row's key.</summary>
+    [JsonIgnore]
+    public string Name { get; set; } = "";
+
+    /// <summary>The row's revision; 0 for a new site.</summary>
+    [JsonIgnore]
+    public long Revision { get; set; }
+
     /// <summary>Reads all of them.</summary>
     /// <returns>This cluster's own name and id, null while it has none; and the others.</returns>
-    public static (OwnSite? Own, ImmutableArray<SiteRow> Others) ReadAll(IRowReader rows)
+    public static (OwnSite? Own, ImmutableArray<SiteRow> Others) ReadAll(IRowReader rows) => (
+        OwnSite.Read(rows),
+        [.. rows.Range(SystemTables.Sites, KeyRange.All, rows.Position.Revision).Where(static row => !row.Key.Span.SequenceEqual(OwnSite.Key)).Select(Of)]);
+
+    /// <summary>Reads one; null when there is none.</summary>
+    public static SiteRow? Read(IRowReader rows, string name) =>
+        rows.Get(SystemTables.Sites, Encoding.UTF8.GetBytes(name), rows.Position.Revision) is { } row ? Of(row) : null;
+
+    /// <summary>Writes its row.</summary>
+    public Operation ToPut() =>
+        new Operation.Put(SystemTables.Sites, Encoding.UTF8.GetBytes(Name), JsonSerializer.SerializeToUtf8Bytes(this, SiteJson.Default.SiteRow), SystemTables.ContentType);
+
+    /// <summary>Holds while nobody has written the row since it was read: no other leader, and no operator.</summary>
+    public Condition Unchanged() => Condition.OnNumber(SystemTables.Sites, Encoding.UTF8.GetBytes(Name), ConditionSubject.Revision, Comparison.Equal, Revision);
+
+    private static SiteRow Of(Row row) =>
+        JsonSerializer.Deserialize(row.Value.Span, SiteJson.Default.SiteRow)! with { Name = Encoding.UTF8.GetString(row.Key.Span), Revision = row.Revision };
+}
+
+/// <summary>A table that was copied from a site. When either side begins to share it anew, the copy counts no longer.</summary>
+/// <param name="Table">Its name.</param>
+/// <param name="Here">The base origin of its sharing in this cluster.</param>
+/// <param name="There">The same in the other one.</param>
+internal sealed record CopiedTable(string Table, ulong Here, ulong There);
+
+/// <summary>This cluster as the other sites know it.</summary>
+/// <param name="Name">Its name.</param>
+/// <param name="Id">The id that its writes are stamped with.</param>
+/// <param name="Lineage">Its first id, which tells a restored site from another cluster of the same name.</param>
+/// <param name="Cluster">The id of the cluster that drew <paramref name="Id"/>. A restored cluster has another one, and draws anew.</param>
+internal sealed record OwnSite(string Name, ulong Id, ulong Lineage = 0, ulong Cluster = 0)
+{
+    /// <summary>The key of its row. No site can be called so.</summary>
+    public static ReadOnlySpan<byte> Key => "$own"u8;
+
+    /// <summary>Reads it; null while this cluster has no name.</summary>
+    public static OwnSite? Read(IRowReader rows) =>
+        rows.Get(SystemTables.Sites, Key, rows.Position.Revision) is { } row ? JsonSerializer.Deserialize(row.Value.Span, SiteJson.Default.OwnSite) : null;
+
+    /// <summary>The identity that a cluster is to have under a name: the one so far, unless it is new, renamed or restored.</summary>
+    public static OwnSite For(string name, ulong cluster, OwnSite? known)
     {
-        OwnSite? own = null;
-        var others = ImmutableArray.CreateBuilder<SiteRow>();
-        foreach (var row in rows.Range(SystemTables.Sites, KeyRange.All, rows.Position.Revision))
-        {
-            var name = Encoding.UTF8.GetString(row.Key.Span);
-            using var json = JsonDocument.Parse(row.Value);
-            if (name == OwnSite.Key)
-            {
-                own = new OwnSite(json.RootElement.GetProperty("name").GetString()!, IdOf(json.RootElement.GetProperty("id")));
-                continue;
-            }
-
-            others.Add(new SiteRow(
-                name,
-                [.. json.RootElement.GetProperty("urls").EnumerateArray().Select(static url => new Uri(url.GetString()!))],
-                json.RootElement.TryGetProperty("id", out var id) ? IdOf(id) : null,
-                json.RootElement.GetProperty("position").GetInt64(),
-                [.. json.RootElement.GetProperty("copied").EnumerateArray().Select(static table => table.GetString()!)]));
-        }
-
-        return (own, others.ToImmutable());
+        var id = SiteIds.New(name);
+#if CHAOS
+        id = Mutant.Is(SiteMutants.KeepOldId) ? known?.Id ?? id : id;
+#endif
+        return known?.Name != name ? new OwnSite(name, id, id, cluster) : known.Cluster == cluster ? known : known with { Id = id, Cluster = cluster };
     }
 
     /// <summary>Writes its row.</summary>
-    public Operation ToPut() => new Operation.Put(
-        SystemTables.Sites,
-        Encoding.UTF8.GetBytes(Name),
-        JsonText.Write(json =>
-        {
-            json.WriteStartObject();
-            json.WriteStartArray("urls");
-            foreach (var url in Urls)
-            {
-                json.WriteStringValue(url.GetLeftPart(UriPartial.Authority));
-            }
-
-            json.WriteEndArray();
-            if (Id is { } id)
-            {
-                json.WriteString("id", id.ToString("x16", CultureInfo.InvariantCulture));
-            }
-
-            json.WriteNumber("position", Position);
-            json.WriteStartArray("copied");
-            foreach (var table in Copied)
-            {
-                json.WriteStringValue(table);
-            }
-
-            json.WriteEndArray();
-            json.WriteEndObject();
-        }),
-        SystemTables.ContentType);
-
-    private static ulong IdOf(JsonElement id) => ulong.Parse(id.GetString()!, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
-}
-
-/// <summary>What the other sites know this cluster by.</summary>
-/// <param name="Name">Its name.</param>
-/// <param name="Id">The id that its writes are stamped with: the cluster's. A restored cluster has another.</param>
-internal sealed record OwnSite(string Name, ulong Id)
-{
-    /// <summary>The key of its row. No site can be called so.</summary>
-    public const string Key = "$own";
-
-    /// <summary>Writes its row.</summary>
-    public Operation ToPut() => new Operation.Put(
-        SystemTables.Sites,
-        Encoding.ASCII.GetBytes(Key),
-        JsonText.Write(json =>
-        {
-            json.WriteStartObject();
-            json.WriteString("name", Name);
-            json.WriteString("id", Id.ToString("x16", CultureInfo.InvariantCulture));
-            json.WriteEndObject();
-        }),
-        SystemTables.ContentType);
+    public Operation ToPut() =>
+        new Operation.Put(SystemTables.Sites, Key.ToArray(), JsonSerializer.SerializeToUtf8Bytes(this, SiteJson.Default.OwnSite), SystemTables.ContentType);
 }

@@ -1,27 +1,30 @@
+using RaftCluster.Shared;
+
 namespace RaftCluster.Node.Sites;
 
-/// <summary>The tokens that other sites want to be shown: lines of a site's name and its token, read anew for each connection.</summary>
+/// <summary>The tokens that this site shows to others: lines of a site's name and its token. The file is read for each request, so it may come or change later.</summary>
 /// <param name="file">The file; null for none.</param>
 internal sealed class SiteTokens(string? file)
 {
+    private static readonly char[] _between = [' ', '\t', '=', ':'];
+
     /// <summary>A site's token; null when there is none.</summary>
-    /// <exception cref="LinkFault">The file can't be read.</exception>
+    /// <exception cref="LinkFault">The file can't be read, or the site's line has no token.</exception>
     public string? Find(string site)
     {
-        if (file is null)
-        {
-            return null;
-        }
-
         try
         {
-            return File.ReadLines(file)
-                .Select(static line => line.Split((char[]?)null, 2, StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries))
-                .FirstOrDefault(parts => parts.Length == 2 && parts[0] == site)?[1];
+            var line = (file is null ? "" : TextFile.Read(file)).Split('\n', '\r')
+                .Select(static line => line.Trim().Split(_between, 2))
+                .LastOrDefault(parts => parts[0] == site);
+            var token = line?.ElementAtOrDefault(1)?.Split(" #")[0].TrimStart(_between).Trim().Trim('"', '\'');
+            return line is null || (token is { Length: > 0 } && !token.AsSpan().ContainsAnyExceptInRange('!', '~'))
+                ? token
+                : throw new LinkFault(LinkReason.Here, $"the line of {site} in {file} is not '{site} TOKEN'");
         }
-        catch (Exception unread) when (unread is IOException or UnauthorizedAccessException)
+        catch (Exception unread) when (unread is IOException or UnauthorizedAccessException or InvalidDataException)
         {
-            throw new LinkFault(LinkReason.Here, $"the file of its token can't be read: {unread.Message}");
+            throw new LinkFault(LinkReason.Here, $"the file of --site-tokens can't be read: {unread.Message}");
         }
     }
 }

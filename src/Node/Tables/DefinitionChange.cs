@@ -44,7 +44,7 @@ internal static class DefinitionChange
         {
             var column = wanted.Columns[at];
             var place = before.PlaceOf(column.Name);
-            var fault = place < 0 ? Add(column, out column) : Change(before.Columns[place], column, out column);
+            var fault = place < 0 ? Add(column, out column) : Change(before.Columns[place], column, before.Sites.IsEmpty != wanted.Sites.IsEmpty, out column);
             if (fault is not null)
             {
                 return fault.In(Places.Member("", wanted.Columns[at].Name));
@@ -65,7 +65,7 @@ internal static class DefinitionChange
             : new Fault("", "is new and has nothing for the rows that are there: it must be nullable, or have a constant default");
     }
 
-    private static Fault? Change(Column before, Column wanted, out Column kept)
+    private static Fault? Change(Column before, Column wanted, bool changesSharing, out Column kept)
     {
         kept = wanted with { Earlier = before.Earlier };
         if (before.Type != wanted.Type && wanted.Type != ColumnType.Any)
@@ -73,7 +73,7 @@ internal static class DefinitionChange
             return new Fault("", $"can't become {wanted.Type.Name()}: it is {before.Type.Name()}, and can only become any");
         }
 
-        if (before.Merge != wanted.Merge)
+        if (before.Merge != wanted.Merge && !changesSharing)
         {
             return new Fault("", $"can't be merged as {wanted.Merge.Name()}: it is {before.Merge.Name()}, and the rows are kept by that");
         }

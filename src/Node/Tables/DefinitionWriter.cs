@@ -49,7 +49,7 @@ internal static class DefinitionWriter
             json.WriteNumber("maxBytes", bytes);
         }
 
-        SitesDefinition.Write(json, definition);
+        SitesDefinition.Write(json, definition, stored);
         LeaderlessDefinition.Write(json, definition);
         HomeDefinition.Write(json, definition, told);
     }

@@ -196,7 +196,8 @@ internal static class HomeDefinition
     public static ImmutableArray<TableHome> Stored(JsonElement definition) =>
         definition.TryGetProperty("home", out var home) && Read(home, out var homes) is null ? homes : [];
 
-    private static long NumberIn(JsonElement home) => home.TryGetProperty("turn", out var turn) && turn.TryGetInt64(out var number) && number > 0 ? number : 1;
+    private static long NumberIn(JsonElement home) =>
+        home.TryGetProperty("turn", out var turn) && turn.ValueKind == JsonValueKind.Number && turn.TryGetInt64(out var number) && number > 0 ? number : 1;
 
     private static string? TextIn(JsonElement home, string name) =>
         home.TryGetProperty(name, out var text) && text.ValueKind == JsonValueKind.String ? text.GetString() : null;

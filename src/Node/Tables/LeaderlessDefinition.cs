@@ -90,7 +90,7 @@ internal static class LeaderlessDefinition
             ? new Fault("leaderless", before.Leaderless is null
                 ? "can't be added to a table whose rows the leader writes: make a new table"
                 : "can't be taken away from a table: make a new one")
-        : before.Conflicts != wanted.Conflicts && !(before.Sites.IsEmpty && before.Leaderless is null)
+        : before.Conflicts != wanted.Conflicts && !((before.Sites.IsEmpty || wanted.Sites.IsEmpty) && before.Leaderless is null)
             ? new Fault("conflicts", $"can't change: it is {before.Conflicts.Name()}, and the rows are kept by that")
             : null;
 

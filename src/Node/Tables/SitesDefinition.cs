@@ -1,8 +1,15 @@
 using System.Collections.Immutable;
+using System.Globalization;
 using System.Text.Json;
 using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Tables;
+
+/// <summary>A cluster's own notes on a table that it shares.</summary>
+/// <param name="Edition">Rises when the definition changes. The sites take the highest, from whichever site has it.</param>
+/// <param name="Since">The last revision before the sharing.</param>
+/// <param name="Base">The origin of the rows that were there then. Each sharing draws a new one.</param>
+internal readonly record struct TableSharing(long Edition, long Since, ulong Base);
 
 /// <summary>
 /// The part of a definition by which several clusters share a table:
@@ -46,15 +53,23 @@ internal static class SitesDefinition
         : definition.Key == TableKey.Revision ? new Fault("key", "can't be revision in a shared table: two sites would make the same keys")
         : null;
 
-    /// <summary>Why a site can't change the definition of a shared table: the first of its sites does, and the others follow. Null when it can.</summary>
-    public static Fault? CheckChange(TableDefinition before, TableDefinition after, string own) =>
-        before.Sites.IsEmpty || before.Sites[0] == own || !before.Sites.SequenceEqual(after.Sites)
-        || DefinitionWriter.Told(before with { Homes = [] }).AsSpan().SequenceEqual(DefinitionWriter.Told(after with { Homes = [] }))
-            ? null
-            : new Fault("sites", $"names {before.Sites[0]} first, where the table is defined: change it there, and the others follow");
+    /// <summary>Whether two definitions say the same of the rows, whichever sites have and write them.</summary>
+    public static bool IsSameShape(TableDefinition one, TableDefinition other) =>
+        DefinitionWriter.Told(one with { Homes = other.Homes, Sites = other.Sites }).AsSpan().SequenceEqual(DefinitionWriter.Told(other));
+
+    /// <summary>The definition after a site has left. With no other site left, the table is a plain one.</summary>
+    public static TableDefinition Without(TableDefinition definition, string site, string own) => definition.Sites.Remove(site) is { Length: > 1 } rest
+        ? definition with { Sites = rest, Sharing = definition.Sharing with { Edition = definition.Sharing.Edition + (rest[0] == own ? 1 : 0) } }
+        : definition with
+        {
+            Sites = [],
+            Homes = [],
+            Conflicts = default,
+            Columns = definition.IsFree ? default(ImmutableArray<Column>) : [.. definition.Columns.Select(static column => column with { Merge = default })],
+        };
 
     /// <summary>Writes the member; nothing for a table that is not shared.</summary>
-    public static void Write(Utf8JsonWriter json, TableDefinition definition)
+    public static void Write(Utf8JsonWriter json, TableDefinition definition, bool stored)
     {
         if (definition.Sites.IsEmpty)
         {
@@ -68,7 +83,23 @@ internal static class SitesDefinition
         }
 
         json.WriteEndArray();
+        if (stored)
+        {
+            json.WriteStartObject("sharing");
+            json.WriteNumber("edition", definition.Sharing.Edition);
+            json.WriteNumber("since", definition.Sharing.Since);
+            json.WriteString("base", definition.Sharing.Base.ToString("x16", CultureInfo.InvariantCulture));
+            json.WriteEndObject();
+        }
     }
+
+    /// <summary>Reads what only a stored definition says of its sharing.</summary>
+    public static TableSharing StoredSharing(JsonElement definition) => definition.TryGetProperty("sharing", out var sharing)
+        ? new TableSharing(
+            sharing.GetProperty("edition").GetInt64(),
+            sharing.GetProperty("since").GetInt64(),
+            ulong.Parse(sharing.GetProperty("base").GetString()!, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture))
+        : default;
 
     /// <summary>Reads the member of a stored definition.</summary>
     public static ImmutableArray<string> Stored(JsonElement definition) =>

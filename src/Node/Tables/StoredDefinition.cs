@@ -31,6 +31,7 @@ internal static class StoredDefinition
             Leaderless = LeaderlessDefinition.Stored(root, out var conflicts),
             Conflicts = conflicts,
             Sites = SitesDefinition.Stored(root),
+            Sharing = SitesDefinition.StoredSharing(root),
             Homes = HomeDefinition.Stored(root),
         };
     }

@@ -38,6 +38,9 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
     /// <summary>The clusters that share it, by the names of their sites; none for a table of this cluster alone.</summary>
     public ImmutableArray<string> Sites { get; init; } = [];
 
+    /// <summary>This cluster's notes on the sharing; of no meaning without <see cref="Sites"/>.</summary>
+    public TableSharing Sharing { get; init; }
+
     /// <summary>Which sites write its rows, by how the keys begin; none unless <see cref="Conflicts"/> is <see cref="ConflictRule.Home"/>.</summary>
     public ImmutableArray<TableHome> Homes { get; init; } = [];
 

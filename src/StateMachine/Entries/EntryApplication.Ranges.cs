@@ -108,6 +108,7 @@ internal sealed partial class EntryApplication
             overlay.Lists.Move(row, lease, 0);
         }
 
+        DropLostVersions(overlay, clearing.Table);
         var size = _rows.SizeOf(clearing.Table, range, clearing.Known, position.Revision);
         Commit(ref position, overlay, size.Rows > 0 ? new Cleared(table, range, size) : null);
         return first with { Revision = position.Revision, Results = first.Results.Add(new OperationResult.RangeDeleted(size.Rows)) };

@@ -7,7 +7,7 @@ namespace RaftCluster.StateMachine;
 internal sealed partial class EntryApplication
 {
     private Outcome.Failed? Refuse(in AppliedPosition position, Overlay overlay) =>
-        _shared.Any && SharedRows.Refuse(overlay, _shared) is var (kind, why)
+        _shared.Any && LocalWrites.Refuse(overlay, _shared) is var (kind, why)
             ? new Outcome.Failed(position.Revision, kind, -1, why)
             : OverQuota(position, overlay);
 

@@ -150,6 +150,8 @@ internal sealed partial class EntryApplication
             CommandKind.Put => Put(ref position, transaction, fences),
             CommandKind.Delete => Delete(ref position, transaction, fences),
             CommandKind.DeleteRange => DeleteRange(ref position, transaction, fences),
+            CommandKind.Transaction when transaction.Transaction!.Then is [Operation.MergeChanges merge, ..] =>
+                MergeChanges(ref position, transaction.Transaction, merge),
             CommandKind.Transaction => Transact(ref position, transaction.Transaction!, fences),
             CommandKind.Clear => Clear(ref position, transaction.Clearing!, fences),
             _ => throw new InvariantException($"unknown command {transaction.Kind}"),
@@ -264,12 +266,14 @@ internal sealed partial class EntryApplication
     /// <param name="position">Where it stands, and then with the transaction.</param>
     /// <param name="overlay">What it did.</param>
     /// <param name="cleared">What it removes together besides; null for nothing.</param>
-    private void Commit(ref AppliedPosition position, Overlay overlay, Cleared? cleared = null)
+    /// <param name="isStamped">Whether it came from another site, with its stamps.</param>
+    private void Commit(ref AppliedPosition position, Overlay overlay, Cleared? cleared = null, bool isStamped = false)
     {
         TransactionEvaluation.EndUnusedLeases(overlay);
-        if (_shared.Any)
+        if (_shared.Any && !isStamped)
         {
-            SharedRows.Stamp(overlay, _shared);
+            LocalWrites.StampAll(overlay, _shared);
+            cleared ??= EndSharing(position, overlay);
         }
 
         _rows.RaiseFloor(overlay.Floor);

@@ -32,7 +32,7 @@ public abstract partial record Operation
         }
 
         internal override OperationResult? Evaluate(in OperationContext context) =>
-            new OperationResult.Merged(SharedRows.Merge(context.Rows, Table, SharedRecord.Read(Record), context.Shared));
+            new OperationResult.Merged(RowMerge.Run(context.Rows, Table, SharedRecord.Read(Record), context.Shared));
 
         // A guard can't refuse what another site has written already.
         internal override string? FindGuard(in OperationContext context) =>

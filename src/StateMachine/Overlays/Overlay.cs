@@ -59,6 +59,9 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
             held.Lease);
     }
 
+    /// <summary>The value that a changed row had before this transaction; empty when there was no row.</summary>
+    public byte[] ValueBefore(OverlayRow row) => rows.Find(row.Id.Table, row.Id.Key).Exists ? rows.FoundValue.ToArray() : [];
+
     public IReadOnlyList<Row> Range(string table, KeyRange range) => [.. Walk(table, range)];
 
     /// <summary>Goes through the rows of a range; nothing may be changed meanwhile.</summary>

@@ -32,7 +32,7 @@ public sealed class RowVersions
     /// <param name="versions">The versions, each with a stamp of its own, in any order.</param>
     public static RowVersions Of(Seen seen, IEnumerable<RowVersion> versions)
     {
-        var sorted = versions.OrderDescending().ToImmutableArray();
+        var sorted = versions.ToImmutableArray().Sort(static (one, two) => two.CompareTo(one));
         foreach (var version in sorted)
         {
             seen = seen.With(version.Stamp);
@@ -43,6 +43,12 @@ public sealed class RowVersions
 
     /// <summary>Makes one of a row whose columns are merged.</summary>
     public static RowVersions Of(MergedRow row) => row.Seen.Origins.IsEmpty ? None : new RowVersions(row.Seen, [row.Version], row);
+
+    /// <summary>Whether both have the same versions, and have seen the same.</summary>
+    public bool IsSame(RowVersions other) => Seen.Equals(other.Seen) && Versions.AsSpan().SequenceEqual(other.Versions.AsSpan());
+
+    /// <summary>The same, with another content in the newest version.</summary>
+    public RowVersions WithContent(ReadOnlyMemory<byte> content) => new(Seen, Versions.SetItem(0, Versions[0] with { Content = content }));
 
     /// <summary>A write: it replaces what its writer had seen, and nothing else.</summary>
     /// <param name="replaced">What the writer had seen.</param>

@@ -21,7 +21,7 @@ public sealed class Seen : IEquatable<Seen>
     /// <exception cref="InvariantException">An origin is there twice, or its number is not above 0.</exception>
     public static Seen Of(IEnumerable<(ulong Origin, long Number)> origins)
     {
-        var sorted = origins.OrderBy(one => one.Origin).ToImmutableArray();
+        var sorted = origins.ToImmutableArray().Sort(static (one, other) => one.Origin.CompareTo(other.Origin));
         for (var at = 0; at < sorted.Length; at++)
         {
             Invariant.Holds(sorted[at].Number > 0, "an origin numbers its writes from 1 on");

@@ -16,7 +16,7 @@ public sealed class DashboardQueryTests : ClusterTests
         ["On their way"] = "no snapshot is on its way",
         ["Snapshots on their way"] = "no snapshot is on its way",
         ["Behind other sites"] = "no other site is known",
-        ["Revisions of other sites to look at"] = "no other site is known",
+        ["Revisions that other sites lack"] = "no other site is known",
         ["Links that wait"] = "no other site is known",
     };
 

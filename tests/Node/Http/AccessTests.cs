@@ -66,6 +66,7 @@ public sealed partial class AccessTests : IDisposable
             tokens.Add(await MakeAsync(node, role, $$"""{"role":"{{role}}"}"""));
         }
 
+        var ofSite = await MakeAsync(node, "elsewhere", """{"role":"site"}""");
         var routed = Routes.All.SelectMany(route => route.Verbs.Select(verb => $"{verb.Verb} {route.Path}"));
         Assert.Equal(_needed.Keys.Concat(_needed.Keys.Where(key => key.StartsWith("GET ", StringComparison.Ordinal) && key is not ("GET /v1/snapshot" or "GET /v1/sites/{name}/changes")).Select(key => $"HEAD {key[4..]}")).Order(), routed.Order());
         foreach (var route in Routes.All)
@@ -77,6 +78,11 @@ public sealed partial class AccessTests : IDisposable
                 {
                     var answer = await node.SendAsync(verb, PathOf(route.Path), verb is "GET" or "HEAD" or "DELETE" ? null : "{}", Showing(tokens[has]));
                     Assert.True(answer.Status == (has == 0 ? 401 : 403), $"{verb} {route.Path} with {_ranks[has]}: {answer.Status}");
+                }
+
+                if (rank > 0)
+                {
+                    Assert.Equal(403, (await node.SendAsync(verb, PathOf(route.Path), verb is "GET" or "HEAD" or "DELETE" ? null : "{}", Showing(ofSite))).Status);
                 }
 
                 if (rank is > 0 and < 4 && verb is "GET" or "HEAD" && route.Path is not "/v1/changes")

@@ -124,7 +124,7 @@ internal sealed partial class TestConsensus(Member self, ImmutableArray<Member> 
         lock (_applying)
         {
             Proposed++;
-            var entry = EntryCodec.ComposeEntry(RequestId.From(Guid.NewGuid()), 1, transaction);
+            var entry = EntryCodec.ComposeEntry(RequestId.From(Guid.NewGuid()), EntryTime(), transaction);
             var index = _log.Count + 1;
             var outcome = Apply(index, Leadership.Term, entry)[0];
             foreach (var follower in Peers.Where(peer => !peer.IsCutOff))
@@ -149,7 +149,7 @@ internal sealed partial class TestConsensus(Member self, ImmutableArray<Member> 
                 transactions[at] = EntryCodec.EncodeTransaction(commands[at]);
             }
 
-            Apply(_log.Count + 1, Leadership.Term, EntryCodec.ComposeEntry(RequestId.From(Guid.NewGuid()), 1, transactions));
+            Apply(_log.Count + 1, Leadership.Term, EntryCodec.ComposeEntry(RequestId.From(Guid.NewGuid()), EntryTime(), transactions));
             foreach (var follower in Peers.Where(peer => !peer.IsCutOff))
             {
                 Pass(follower);
@@ -221,12 +221,15 @@ internal sealed partial class TestConsensus(Member self, ImmutableArray<Member> 
         return default;
     }
 
+    /// <summary>Gives each entry its time, in microseconds since 1970.</summary>
+    public Func<long> EntryTime { get; set; } = () => 1;
+
     /// <summary>Applies transactions as one entry.</summary>
     public void Apply(params ReadOnlySpan<ReadOnlyMemory<byte>> transactions)
     {
         lock (_applying)
         {
-            Apply(_log.Count + 1, Leadership.Term, EntryCodec.ComposeEntry(RequestId.From(Guid.NewGuid()), 1, transactions));
+            Apply(_log.Count + 1, Leadership.Term, EntryCodec.ComposeEntry(RequestId.From(Guid.NewGuid()), EntryTime(), transactions));
         }
     }
 

@@ -1,100 +1,157 @@
-using System.Diagnostics;
-using RaftCluster.Tests.Node.Http;
+using RaftCluster.Node.Retention;
+using RaftCluster.StateMachine;
+using static RaftCluster.Tests.Node.Sites.TestSites;
 
 namespace RaftCluster.Tests.Node.Sites;
 
-/// <summary>Two clusters that share a table, over their HTTP APIs.</summary>
+/// <summary>The promises of shared tables, between linked clusters.</summary>
 public sealed class SiteLinkTests
 {
-    [Fact]
-    public async Task What_one_site_writes_the_other_reads_and_conflicts_are_told()
-    {
-        await using var eu = await TestNode.LeaderAsync(options => options with { ClusterId = 1, Site = "eu" }, history: new(1, 1));
-        await using var us = await TestNode.LeaderAsync(options => options with { ClusterId = 2, Site = "us" }, history: new(2, 1));
-        await UntilAsync(async () => (await eu.GetAsync("/v1/sites")).Text.Contains("\"eu\"", StringComparison.Ordinal));
-        Assert.Equal(201, (await eu.SendAsync("PUT", "/v1/tables/orders", """{"conflicts":"record","sites":["eu","us"]}""")).Status);
-        Assert.Equal(201, (await eu.SendAsync("PUT", "/v1/tables/orders/rows/1", """{"n":1}""")).Status);
-        Assert.Equal(201, (await eu.SendAsync("PUT", "/v1/sites/us", $$"""{"urls":["{{us.Self.Url.GetLeftPart(UriPartial.Authority)}}"]}""")).Status);
-        Assert.Equal(201, (await us.SendAsync("PUT", "/v1/sites/eu", $$"""{"urls":["{{eu.Self.Url.GetLeftPart(UriPartial.Authority)}}"]}""")).Status);
-
-        await UntilAsync(async () => (await us.GetAsync("/v1/tables/orders/rows/1")).Text == """{"n":1}""");
-        await us.SendAsync("PUT", "/v1/tables/orders/rows/1", """{"n":2}""");
-        await UntilAsync(async () => (await eu.GetAsync("/v1/tables/orders/rows/1")).Text == """{"n":2}""");
-        await eu.SendAsync("DELETE", "/v1/tables/orders/rows/1");
-        await UntilAsync(async () => (await us.GetAsync("/v1/tables/orders/rows/1")).Status == 404);
-
-        var versions = await us.GetAsync("/v1/tables/orders/rows/1?conflicts=true");
-        Assert.True(Assert.Single(versions.Json.GetProperty("versions").EnumerateArray()).GetProperty("deleted").GetBoolean());
-        Assert.Equal(409, (await eu.SendAsync("DELETE", "/v1/tables/orders")).Status);
-    }
+    private const string Two = """{"sites":["eu","us"]}""";
 
     [Fact]
-    public async Task A_table_is_defined_at_the_first_of_its_sites_and_the_others_follow()
+    public async Task Transaction_longer_than_an_entry_arrives_in_one_revision()
     {
-        await using var eu = await TestNode.LeaderAsync(options => options with { ClusterId = 1, Site = "eu" }, history: new(1, 1));
-        await using var us = await TestNode.LeaderAsync(options => options with { ClusterId = 2, Site = "us" }, history: new(2, 1));
-        await ShareAsync(eu, us, 1);
-        await UntilAsync(async () => (await us.GetAsync("/v1/tables/orders")).Status == 200);
-        const string limited = """{"sites":["eu","us"],"maxRows":100}""";
-        Assert.Equal(("table-conflict", "sites"), (await us.SendAsync("PUT", "/v1/tables/orders", limited)) is var refused ? (refused.Code, refused.Field) : default);
-        Assert.Equal(200, (await eu.SendAsync("PUT", "/v1/tables/orders", limited)).Status);
-        await UntilAsync(async () => (await us.GetAsync("/v1/tables/orders")).Text.Contains("\"maxRows\":100", StringComparison.Ordinal));
-    }
-
-    [Fact]
-    public async Task A_site_that_was_restored_is_read_anew_and_tells_what_was_removed()
-    {
-        await using var us = await TestNode.LeaderAsync(options => options with { ClusterId = 2, Site = "us" }, history: new(2, 1));
-        await using (var lost = await TestNode.LeaderAsync(options => options with { ClusterId = 1, Site = "eu" }, history: new(1, 1)))
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Two, eu, us);
+        for (var part = 0; part < 6; part++)
         {
-            await ShareAsync(lost, us, 1);
-            for (var row = 10; row < 40; row++)
-            {
-                await lost.SendAsync("PUT", $"/v1/tables/orders/rows/{row}", "{}");
-            }
-
-            await UntilAsync(async () => (await us.GetAsync("/v1/tables/orders/rows/39")).Status == 200);
+            var puts = Enumerable.Range(part * 1000, 1000).Select(key => $$$"""{"op":"put","table":"t","key":"{{{key}}}{{{new string('k', 900)}}}","value":{}}""");
+            await eu.WriteAsync("POST", "/v1/txn?wait=60s", $$"""{"then":[{{string.Join(',', puts)}}]}""");
         }
 
-        await using var restored = await TestNode.LeaderAsync(options => options with { ClusterId = 3, Site = "eu" }, history: new(3, 2));
-        await ShareAsync(restored, us, 3);
+        await UntilAsync(() => Task.FromResult(us.RowsOf().Count == 6000));
+        Assert.Equal(Enumerable.Repeat(1000, 6), us.RowsOf().CountBy(row => row.Revision).Select(count => count.Value));
 
-        await UntilAsync(async () => (await us.GetAsync("/v1/tables/orders/rows/1")).Text == """{"n":3}""");
-        var removed = await restored.GetAsync("/v1/sites/us/changes?copy=orders&removed=true");
-        Assert.Single(removed.Json.GetProperty("transactions")[0].GetProperty("rows").EnumerateArray());
-    }
-
-    /// <summary>Writes two rows at the first site, removes one of them, and links the sites.</summary>
-    private static async Task ShareAsync(TestNode eu, TestNode us, int value)
-    {
-        await UntilAsync(async () => (await eu.GetAsync("/v1/sites")).Text.Contains("\"eu\"", StringComparison.Ordinal));
-        await eu.SendAsync("PUT", "/v1/tables/orders", """{"sites":["eu","us"]}""");
-        await eu.SendAsync("PUT", "/v1/tables/orders/rows/1", $$"""{"n":{{value}}}""");
-        await eu.SendAsync("PUT", "/v1/tables/orders/rows/2", "{}");
-        await eu.SendAsync("DELETE", "/v1/tables/orders/rows/2");
-        await eu.SendAsync("PUT", "/v1/sites/us", $$"""{"urls":["{{us.Self.Url.GetLeftPart(UriPartial.Authority)}}"]}""");
-        await us.SendAsync("PUT", "/v1/sites/eu", $$"""{"urls":["{{eu.Self.Url.GetLeftPart(UriPartial.Authority)}}"]}""");
+        await eu.WriteAsync("DELETE", $"{Table}/rows?all=true&wait=60s");
+        await UntilAsync(() => Task.FromResult(us.RowsOf().Count == 0));
+        Assert.Single(us.RowsOf(SystemTables.Versions).DistinctBy(row => row.Revision));
+        Assert.Empty(us.RowsOf(SystemTables.Staged));
     }
 
     [Fact]
-    public async Task A_wrong_site_is_refused_with_its_cause()
+    public async Task Third_site_brings_causes_definitions_and_lost_versions()
     {
-        await using var node = await TestNode.LeaderAsync(options => options with { Site = "eu" });
-        await UntilAsync(async () => (await node.GetAsync("/v1/sites")).Text.Contains("\"eu\"", StringComparison.Ordinal));
-        Assert.Equal("conflict", (await node.SendAsync("PUT", "/v1/sites/eu", """{"urls":["http://127.0.0.1:1"]}""")).Code);
-        Assert.Equal("urls[0]", (await node.SendAsync("PUT", "/v1/sites/us", """{"urls":["us:8001/v1"]}""")).Field);
-        Assert.Equal("absent", (await node.GetAsync("/v1/sites/us/changes?from=1&wait=0s")).Code);
-        Assert.Equal("sites", (await node.SendAsync("PUT", "/v1/tables/t", """{"sites":["eu"]}""")).Field);
-        Assert.Equal("sites", (await node.SendAsync("PUT", "/v1/tables/kv", """{"sites":["eu","us"]}""")).Field);
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var asia = await StartAsync("asia");
+        await ShareAsync("""{"sites":["eu","us","asia"]}""", eu, us, asia);
+        await CutAsync(eu, us, asia);
+        await eu.SetAsync("both", """{"by":"eu"}""");
+        await eu.SetAsync("question", "{}");
+        await eu.WriteAsync("PUT", Table, """{"sites":["eu","us","asia"],"maxRows":100}""");
+        await us.SetAsync("both", """{"by":"us"}""");
+        await LinkAsync(eu, us);
+        await us.SeesAsync("question", "{}");
+        await us.SetAsync("answer", "{}");
+
+        await LinkAsync(us, asia);
+        await asia.SeesAsync("answer", "{}");
+        Assert.Equal(["both", "question", "answer"], asia.RowsOf().OrderBy(row => row.Revision).Select(row => System.Text.Encoding.UTF8.GetString(row.Key.Span)));
+        Assert.Equal(["""lost eu {"by":"eu"}"""], await asia.ConflictsAsync());
+        Assert.Equal(100, (await asia.GetAsync(Table)).Json.GetProperty("maxRows").GetInt32());
     }
 
-    private static async Task UntilAsync(Func<Task<bool>> holds)
+    [Fact]
+    public async Task Merging_rows_older_than_the_sharing_keeps_sums_and_shows_the_column_that_lost()
     {
-        var begun = Stopwatch.GetTimestamp();
-        while (!await holds())
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        const string texts = """{"name":"a","type":"string"},{"name":"b","type":"string"}""";
+        await eu.WriteAsync("PUT", Table, $$"""{"columns":[{{texts}},{"name":"n","type":"number"}]}""");
+        await eu.SetAsync("1", """{"a":"old","b":"old","n":10}""");
+        await ShareAsync($$"""{"sites":["eu","us"],"conflicts":"merge","columns":[{{texts}},{"name":"n","type":"number","merge":"sum"}]}""", eu, us);
+        await CutAsync(eu, us);
+        await us.SetAsync("1", """{"a":"us","b":"us","n":9}""");
+        await eu.SetAsync("1", """{"a":"old","b":"eu","n":8}""");
+        await LinkAsync(eu, us);
+        foreach (var site in new[] { eu, us })
         {
-            Assert.True(Stopwatch.GetElapsedTime(begun) < TimeSpan.FromSeconds(60), "it did not come to be so within a minute");
-            await Task.Delay(20);
+            await site.SeesAsync("1", """{"a":"us","b":"eu","n":7}""");
+            Assert.Equal(["""lost us {"a":"us","b":"us","n":9}"""], await site.ConflictsAsync());
         }
+    }
+
+    [Fact]
+    public async Task Quota_refuses_clients_and_not_other_sites()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync("""{"sites":["eu","us"],"maxRows":1}""", eu, us);
+        await CutAsync(eu, us);
+        await eu.SetAsync("1", "{}");
+        await us.SetAsync("2", "{}");
+        await LinkAsync(eu, us);
+        await us.SeesAsync("1", "{}");
+        Assert.Equal("quota-exceeded", (await us.SendAsync("PUT", $"{Table}/rows/3", "{}")).Code);
+    }
+
+    [Fact]
+    public async Task History_is_held_for_an_absent_site_which_compares_in_one_revision_past_the_limit()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Two, eu, us);
+        await eu.SetAsync("gone", "{}");
+        await us.SeesAsync("gone", "{}");
+        await CutAsync(eu, us);
+        var cut = eu.Store.Applied.Revision;
+        await eu.SetAsync("gone", null);
+        await eu.SetAsync("1", "{}");
+        await eu.SetAsync("2", "{}");
+        Assert.True((await eu.LinkStateAsync()).GetProperty("backlog").GetInt64() >= 3);
+        using (var rows = eu.Store.Read())
+        {
+            var policy = new RetentionPolicy(TimeSpan.FromDays(1), null) { SiteBacklog = TimeSpan.FromDays(7) };
+            Assert.InRange(Compaction.FloorOf(rows, policy, DateTimeOffset.UtcNow.AddDays(6)), 0, cut);
+            Assert.Equal(rows.Position.Revision, Compaction.FloorOf(rows, policy, DateTimeOffset.UtcNow.AddDays(8)));
+        }
+
+        await eu.Consensus.ProposeAsync(EntryCodec.EncodeTransaction(Compaction.Of(cut + 3)), default, TestContext.Current.CancellationToken);
+        await LinkAsync(eu, us);
+        await us.SeesAsync("gone", null);
+        Assert.Equal(2, Assert.Single(us.RowsOf().CountBy(row => row.Revision)).Value);
+    }
+
+    [Fact]
+    public async Task Confirmed_tombstone_goes_and_a_new_row_of_its_key_is_no_conflict()
+    {
+        await using var eu = await StartAsync("eu", options => options with { SiteBacklog = TimeSpan.FromSeconds(1) });
+        await using var us = await StartAsync("us");
+        await ShareAsync("""{"sites":["eu","us"],"conflicts":"record"}""", eu, us);
+        await us.SetAsync("1", "{}");
+        await us.SetAsync("1", null);
+        await UntilAsync(() => Task.FromResult(eu.RowsOf(SystemTables.Versions) is [{ Key.Length: 2 }]));
+        await eu.SetAsync("1", """{"n":2}""");
+        await us.SeesAsync("1", """{"n":2}""");
+        Assert.Empty(await us.ConflictsAsync());
+    }
+
+    [Fact]
+    public async Task Unsharing_reaches_the_other_site_and_sharing_again_merges_what_was_written_since()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync("""{"sites":["eu","us"],"conflicts":"record"}""", eu, us);
+        await CutAsync(eu, us);
+        await eu.SetAsync("1", """{"n":1}""");
+        var tag = (await us.SendAsync("PUT", $"{Table}/rows/1", """{"n":2}"""))["ETag"];
+        await LinkAsync(eu, us);
+        await UntilAsync(async () => (await us.ConflictsAsync()).Length == 2);
+        Assert.Equal(412, (await us.SendAsync("PUT", $"{Table}/rows/1", "{}", $"If-Match: {tag}")).Status);
+        Assert.Equal(409, (await eu.SendAsync("DELETE", Table)).Status);
+
+        await eu.WriteAsync("PUT", Table, "{}");
+        await UntilAsync(async () => !(await us.GetAsync(Table)).Json.TryGetProperty("sites", out _));
+        Assert.Equal(["""lost eu {"n":1}"""], await us.ConflictsAsync());
+        Assert.Empty(us.RowsOf(SystemTables.Versions));
+
+        await eu.SetAsync("1", """{"n":3}""");
+        await eu.WriteAsync("PUT", Table, """{"sites":["eu","us"],"conflicts":"record"}""");
+        await us.WaitsAsync("definition", "the table t here is not shared");
+        await us.WriteAsync("PUT", Table, """{"sites":["us","eu"],"conflicts":"record"}""");
+        await UntilAsync(async () => (await us.ConflictsAsync()).Length == 3);
+        Assert.Equal(["""lost eu {"n":1}""", """open eu {"n":3}""", """open us {"n":2}"""], (await us.ConflictsAsync()).Order(StringComparer.Ordinal));
     }
 }

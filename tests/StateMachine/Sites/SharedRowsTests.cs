@@ -102,6 +102,26 @@ public sealed class SharedRowsTests
         Array.ForEach(sites, site => site.Dispose());
     }
 
+    [Fact]
+    public void Row_of_a_restored_site_does_not_come_back_after_its_tombstone_was_forgotten()
+    {
+        using var folder = new TemporaryFolder();
+        var sites = Enumerable.Range(0, 2).Select(site => Open(Path.Combine(folder.Path, $"{site}"), site, "newest")).ToArray();
+        Put(sites[0], "old");
+        Bring(sites, 0, 1, 1);
+        sites[0].Do(new Operation.Delete(Table, Bytes("1")));
+        var forget = new System.Buffers.ArrayBufferWriter<byte>();
+        new SiteChange(SiteChangeKind.Forget, Table, Tell(sites, 0, 1)).WriteTo(forget);
+        sites[0].Do(new Operation.MergeChanges(0, forget.WrittenMemory));
+        Assert.Empty(SharedRecord.Read(Tell(sites, 0, 1)).Versions.Versions);
+
+        Bring(sites, 1, 0, 1);
+        Bring(sites, 0, 1, 1);
+        Assert.All(sites, site => Assert.Null(site.Value("1", table: Table)));
+        Assert.Contains("\"old\"", Assert.Single(Conflicts(sites[0])), StringComparison.Ordinal);
+        Array.ForEach(sites, site => site.Dispose());
+    }
+
     private static void Put(RowStore site, string value) =>
         site.Do(new Operation.Put(Table, Bytes("1"), Bytes($"\"{value}\""), "application/json", default));
 

@@ -20,7 +20,7 @@ internal static class TokenCommand
         var name = Name();
         var role = new Option<TokenRole>("--role")
         {
-            Description = "The role: monitor (sees the state of the cluster), read, write, or admin.",
+            Description = "The role: monitor (sees the state of the cluster), read, write, admin, or site (for the other site of this name).",
             HelpName = "role",
             Required = true,
         };

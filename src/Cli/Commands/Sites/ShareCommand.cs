@@ -12,7 +12,7 @@ internal static class ShareCommand
         var with = new Option<string[]>("--with") { Description = "The sites to share it with; may be repeated.", HelpName = "site", Required = true, AllowMultipleArgumentsPerToken = true };
         var conflicts = new Option<ConflictRule?>("--conflicts")
         {
-            Description = "What becomes of writes that did not know of each other: newest (default), record, prompt or home.",
+            Description = "What becomes of writes that did not know of each other: newest (default), merge, record, prompt or home.",
             HelpName = "rule",
         };
         var homes = new Option<string[]>("--home")
@@ -25,7 +25,7 @@ internal static class ShareCommand
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
             var sites = await client.Sites.ListAsync(context.Cancellation);
-            var others = context.Parsed.GetRequiredValue(with).SelectMany(static site => site.Split(',')).ToList();
+            var others = context.Parsed.GetRequiredValue(with).SelectMany(static site => site.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)).ToList();
             if (sites.Name is null || others.Find(site => sites.Items.All(known => known.Name != site)) is { } unknown && unknown.Length > 0)
             {
                 return context.Fail(
@@ -39,7 +39,8 @@ internal static class ShareCommand
             {
                 Sites = [.. (found.Sites ?? [sites.Name]).Union(others)],
                 Conflicts = context.Parsed.GetValue(conflicts) ?? (context.Parsed.GetValue(homes) is { Length: > 0 } ? ConflictRule.Home : found.Conflicts),
-                Home = context.Parsed.GetValue(homes) is { Length: > 0 } stated ? HomesOf(stated, sites.Name) : found.Home,
+                Home = context.Parsed.GetValue(homes) is { Length: > 0 } stated ? HomesOf(stated, sites.Name)
+                    : found.Home ?? (context.Parsed.GetValue(conflicts) == ConflictRule.Home ? HomesOf([], sites.Name) : null),
             });
         }));
         return command;
@@ -49,8 +50,11 @@ internal static class ShareCommand
     {
         var name = Table();
         var command = new Command("unshare", "Ends the sharing of a table in this cluster. Its rows stay, here and there.") { name };
-        command.SetAction(CommandContext.ClientAction(terminal, globals, (context, client) =>
-            ChangeAsync(context, client, context.Parsed.GetRequiredValue(name), static found => found with { Sites = null, Conflicts = null, Home = null })));
+        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
+        {
+            await client.Sites.UnshareAsync(context.Parsed.GetRequiredValue(name), context.Cancellation);
+            return ExitCodes.Ok;
+        }));
         return command;
     }
 

@@ -139,7 +139,7 @@ internal sealed class UserService(Http.Api api, EtcdHeaders headers, Proposals p
 
     /// <summary>Lists the roles.</summary>
     public ValueTask<Reply> ListRolesAsync(EtcdCall call, AuthRoleListRequest request) =>
-        new(Reply.Of(new AuthRoleListResponse { Header = headers.At(0), Roles = { Rights.Words } }));
+        new(Reply.Of(new AuthRoleListResponse { Header = headers.At(0), Roles = { Rights.Words.Where(static role => RightOf(role) is not null) } }));
 
     /// <summary>Tells what a role may do to keys.</summary>
     public ValueTask<Reply> GetRoleAsync(EtcdCall call, AuthRoleGetRequest request)
@@ -167,7 +167,7 @@ internal sealed class UserService(Http.Api api, EtcdHeaders headers, Proposals p
     /// <summary>Refuses a change of the roles, and says what there is instead.</summary>
     public static ValueTask<Reply> RefuseAsync<T>(EtcdCall call, T request) => new(_fixed);
 
-    private static Right? RightOf(string role) => role == Root ? Right.Admin : Rights.Read(role);
+    private static Right? RightOf(string role) => role == Root ? Right.Admin : Rights.Read(role) is not Right.Site and var right ? right : null;
 
     private static Row? RowOf(IRowReader rows, string name) => rows.Get(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), rows.Position.Revision);
 

@@ -17,6 +17,7 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
     /// <summary>Refuses what is beyond the token's right.</summary>
     public Problem? Require(Right right) => Right >= right
         ? null
+        : Right == Right.Site ? new Problem(ProblemCode.Forbidden, $"the token '{Name}' opens only the tables that are shared with a site called {Name}")
         : new Problem(ProblemCode.Forbidden, $"the token '{Name}' may {Rights.Text(Right)}, and this needs one that may {Rights.Text(right)}");
 
     /// <summary>Refuses rows that it is not for.</summary>

@@ -84,7 +84,9 @@ internal sealed class TokenPut(string name, TokenRow row, string? secret) : Plai
         var on = ReadScopes(reader);
         if (!on.IsEmpty && right is not (Right.Read or Right.Write))
         {
-            reader.Fail("on", $"limits a token to rows, and one that may {role} is not about rows alone");
+            reader.Fail("on", right == Right.Site
+                ? "is not for the token of a site, which opens the tables that are shared with the site of its name"
+                : $"limits a token to rows, and one that may {role} is not about rows alone");
         }
 
         var hash = reader.Text("sha256");
@@ -158,6 +160,10 @@ internal sealed class TokenPut(string name, TokenRow row, string? secret) : Plai
         return "";
     }
 
-    private static byte[] Encode(string name, TokenRow row) => EntryCodec.EncodeTransaction(new Transaction(
-        [], [], [new Operation.Put(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), row.ToJson(), SystemTables.ContentType)], []));
+    private static byte[] Encode(string name, TokenRow row)
+    {
+        var put = Transaction.Of(new Operation.Put(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), row.ToJson(), SystemTables.ContentType));
+        // A node of an older version ends at a role that it does not know.
+        return row.Right == Right.Site ? EntryCodec.EncodeTransactionOf(EntryFormats.OfLeaderless, put) : EntryCodec.EncodeTransaction(put);
+    }
 }

@@ -73,7 +73,7 @@ internal static class ConflictList
         using var rows = call.Api.Store.Read();
         table = call.Api.Definitions.Find(rows, name, rows.Position.Revision);
         return table is null ? TablePath.Absent(name)
-            : table.Definition is { Leaderless: null, Sites.IsEmpty: true } ? Problem.Malformed(
+            : table.Definition is { Leaderless: null, Sites.IsEmpty: true } && !call.Api.Store.Conflicts.Lost.ContainsKey(name) ? Problem.Malformed(
                 "table", $"{name} has no conflicts, since its leader orders all writes: only shared tables and those without a leader have them")
             : null;
     }

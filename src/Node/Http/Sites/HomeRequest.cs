@@ -6,6 +6,7 @@ using System.Text.Json.Nodes;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Sites;
 using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Sites;
 
@@ -79,6 +80,7 @@ internal sealed class HomeRequest(Call call, SiteRow site, byte[] key, string ta
             return;
         }
 
+        var before = Find(key).Row;
         var (answer, failure) = await SendAsync(call.Method, Target(), sent, match, deadline);
         if (answer is null)
         {
@@ -96,7 +98,7 @@ internal sealed class HomeRequest(Call call, SiteRow site, byte[] key, string ta
             }
 
             await (call.IsWrite && (int)answer.StatusCode is StatusCodes.Status200OK or StatusCodes.Status201Created
-                ? ShowWrittenAsync(answer, deadline)
+                ? ShowWrittenAsync(answer, before, deadline)
                 : RelayAsync(answer));
         }
     }
@@ -114,7 +116,7 @@ internal sealed class HomeRequest(Call call, SiteRow site, byte[] key, string ta
                 return (Refusals.Precondition(call.Terms, revision, known?.Revision ?? 0), null);
             }
 
-            id = SharedConflicts.Read(rows, found, key, SiteNames.Read(rows)).Versions[0].Id;
+            id = SharedConflicts.Read(rows, found, key, SiteNames.Read(rows, found)).Versions[0].Id;
         }
 
         var (answer, failure) = await SendAsync("GET", $"{call.Target.Path}?conflicts=true", [], match: null, deadline);
@@ -143,7 +145,7 @@ internal sealed class HomeRequest(Call call, SiteRow site, byte[] key, string ta
             CopyHeaders(request, method, match, deadline);
             try
             {
-                return (await call.Api.Sites!.SendAsync(site.Name, request, deadline.Token), null);
+                return (await call.Api.Sites!.Client.SendAsync(site.Name, request, HttpCompletionOption.ResponseContentRead, deadline.Token), null);
             }
             catch (Exception failed) when (failed is HttpRequestException or IOException or OperationCanceledException or LinkFault)
             {
@@ -157,11 +159,11 @@ internal sealed class HomeRequest(Call call, SiteRow site, byte[] key, string ta
                     });
                 }
 
-                why = failed is OperationCanceledException ? "it does not answer in time" : failed.Message;
+                why = LinkFault.Of(failed).Message;
             }
         }
 
-        return (null, Away($"the row is written at the site {site.Name}, which can't be reached: {why}; nothing was done"));
+        return (null, Away($"the row is written at the site {site.Name}, and {why}; nothing was done"));
     }
 
     private void CopyHeaders(HttpRequestMessage request, string method, string? match, Deadline deadline)
@@ -198,7 +200,7 @@ internal sealed class HomeRequest(Call call, SiteRow site, byte[] key, string ta
         return string.Join('&', kept) is { Length: > 0 } query ? $"{call.Target.Path}?{query}" : call.Target.Path;
     }
 
-    private async ValueTask ShowWrittenAsync(HttpResponseMessage answer, Deadline deadline)
+    private async ValueTask ShowWrittenAsync(HttpResponseMessage answer, Row? before, Deadline deadline)
     {
         var body = JsonNode.Parse(await answer.Content.ReadAsByteArrayAsync(deadline.Token))!.AsObject();
         var written = (long)body["revision"]!;
@@ -211,10 +213,9 @@ internal sealed class HomeRequest(Call call, SiteRow site, byte[] key, string ta
             return;
         }
 
-        using var rows = call.Api.Store.Read();
-        var made = key.Length > 0 ? key : Encoding.UTF8.GetBytes((string?)body["key"] ?? "");
-        var row = rows.Get(table, made, rows.Position.Revision);
-        var revision = row?.Revision ?? rows.Position.Revision;
+        var (row, revision) = Find(key.Length > 0 ? key : Encoding.UTF8.GetBytes((string?)body["key"] ?? ""));
+        // With the revision of a later write, the client's next If-Match would overwrite what it has never read.
+        revision = row is null ? revision : await IsOwnAsync(row, before, answer, deadline) ? row.Revision : row.Revision - 1;
         body["revision"] = revision;
         call.SetHeaders((int)answer.StatusCode, revision);
         if (row is not null && body.ContainsKey("version"))
@@ -235,6 +236,24 @@ internal sealed class HomeRequest(Call call, SiteRow site, byte[] key, string ta
         await call.EndAsync(Encoding.UTF8.GetBytes(body.ToJsonString()));
     }
 
+    private (Row? Row, long Revision) Find(byte[] wanted)
+    {
+        using var rows = call.Api.Store.Read();
+        return (wanted.Length == 0 ? null : rows.Get(table, wanted, rows.Position.Revision), rows.Position.Revision);
+    }
+
+    /// <summary>Whether the row here is the one that this request wrote, and not that of a later writer.</summary>
+    private async ValueTask<bool> IsOwnAsync(Row row, Row? before, HttpResponseMessage written, Deadline deadline)
+    {
+        if (key.Length == 0 ? row.Version == 1 : row.Created == before?.Created && row.Version == before.Version + 1 && !written.Headers.Contains(HeaderNames.Replayed))
+        {
+            return true;
+        }
+
+        using var present = key.Length == 0 ? null : (await SendAsync("HEAD", call.Target.Path, [], match: null, deadline)).Answer;
+        return present?.Headers.ETag is { } tag && tag.Equals(written.Headers.ETag);
+    }
+
     /// <summary>Waits until what the other site had at a revision is here.</summary>
     private async ValueTask<bool> ArriveAsync(long revision, Deadline deadline)
     {
@@ -243,7 +262,7 @@ internal sealed class HomeRequest(Call call, SiteRow site, byte[] key, string ta
             long next;
             using (var rows = call.Api.Store.Read())
             {
-                if (SiteRow.ReadAll(rows).Others.FirstOrDefault(other => other.Name == site.Name)?.Position >= revision)
+                if (SiteRow.Read(rows, site.Name)?.Position >= revision)
                 {
                     return true;
                 }

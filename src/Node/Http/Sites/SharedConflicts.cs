@@ -1,6 +1,4 @@
 using System.Globalization;
-using System.Text;
-using System.Text.Json;
 using RaftCluster.Node.Http.Conflicts;
 using RaftCluster.Node.Sites;
 using RaftCluster.Node.Tables;
@@ -21,29 +19,31 @@ internal static class SharedConflicts
     public static IReadOnlyList<ShownConflict> Read(Call call, Table table, byte[]? start, int most)
     {
         using var rows = call.Api.Store.Read();
-        var sites = SiteNames.Read(rows);
+        var sites = SiteNames.Read(rows, table);
         var keys = SharedRows.KeysOf(table.Name);
         keys = start is { Length: > 0 } ? keys with { Start = SharedRows.KeyOf(table.Name, start) } : keys;
         var found = new List<(byte[] Key, List<ShownVersion> Lost)>();
         var bytes = 0L;
         foreach (var row in rows.Range(SystemTables.Conflicts, keys, rows.Position.Revision))
         {
-            using var json = JsonDocument.Parse(row.Value);
-            var key = json.RootElement.GetProperty("key64").GetBytesFromBase64();
+            var record = ConflictRecord.Read(row.Value);
+            var key = record.Key.ToArray();
             if (found.Count == 0 || !found[^1].Key.AsSpan().SequenceEqual(key))
             {
-                if (found.Count == most || bytes > ConflictList.MostBytes)
+                if (found.Count == most)
                 {
                     break;
                 }
 
+                // A full page still names the row with which the next one begins.
                 found.Add((key, []));
+                most = bytes > ConflictList.MostBytes ? found.Count : most;
             }
 
-            if (!json.RootElement.GetProperty("state").ValueEquals("open"))
+            if (record.Versions.Newest is { } lost)
             {
-                found[^1].Lost.Add(ReadLost(json.RootElement, sites));
-                bytes += row.Value.Length;
+                found[^1].Lost.Add(Show(lost, VersionState.Lost, sites));
+                bytes += lost.Content.Length;
             }
         }
 
@@ -58,28 +58,20 @@ internal static class SharedConflicts
     /// <param name="lost">Versions that lost, to be shown behind them; null for one that is asked for by itself.</param>
     public static ShownConflict Read(IRowReader rows, Table table, byte[] key, SiteNames sites, List<ShownVersion>? lost = null)
     {
-        var versions = SharedRows.Read(rows, table.Name, key, rows.Position.Revision, sites.Own).Versions;
+        var versions = SharedRows.Read(rows, table.Name, key, rows.Position.Revision, table.Definition.Sharing.Base).Versions;
         var isOpen = versions.Versions.Length > 1;
         // A list of conflicts shows what is in conflict, and not what won.
         var standing = isOpen || lost is null ? versions.Versions : [];
         return new ShownConflict(key, ContextToken.Write(versions.Seen, SharedRows.KeyOf(table.Name, key)),
         [
-            .. standing.Select(version => Show(
-                version.Stamp, version.IsDelete ? (ReadOnlyMemory<byte>?)null : version.Content, isOpen ? VersionState.Open : VersionState.Current, sites)),
+            .. standing.Select(version => Show(version, isOpen ? VersionState.Open : VersionState.Current, sites)),
             .. Enumerable.Reverse(lost ?? []),
         ]);
     }
 
-    private static ShownVersion ReadLost(JsonElement record, SiteNames sites) => Show(
-        Stamp.At(
-            record.GetProperty("time").GetInt64(),
-            ulong.Parse(record.GetProperty("site").GetString()!, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture)),
-        record.TryGetProperty("value", out var value) ? Encoding.UTF8.GetBytes(value.GetRawText()) : (ReadOnlyMemory<byte>?)null,
-        VersionState.Lost,
-        sites);
-
-    private static ShownVersion Show(in Stamp stamp, ReadOnlyMemory<byte>? value, VersionState state, SiteNames sites)
+    private static ShownVersion Show(RowVersion version, VersionState state, SiteNames sites)
     {
+        var (stamp, value) = (version.Stamp, version.IsDelete ? (ReadOnlyMemory<byte>?)null : version.Content);
         var site = sites.Of(stamp.Origin);
         return new ShownVersion(string.Create(CultureInfo.InvariantCulture, $"{site}-{stamp.Time}"), site, stamp.Time, value, state);
     }

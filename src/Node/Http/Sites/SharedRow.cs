@@ -46,7 +46,7 @@ internal static class SharedRow
         }
 
         using var rows = call.Api.Store.Read();
-        var found = SharedConflicts.Read(rows, table, key, SiteNames.Read(rows));
+        var found = SharedConflicts.Read(rows, table, key, SiteNames.Read(rows, table));
         if (rows.Get(table.Name, key, rows.Position.Revision) is { } row)
         {
             call.Response.Headers.ETag = Call.ETag(row.Revision);
@@ -93,17 +93,27 @@ internal sealed class SharedResolution(string table, byte[] key, JsonElement? va
             return Plan.Refuse(Problem.Malformed(HeaderNames.Resolve, $"{HeaderNames.Resolve} is no context of this row: ?conflicts=true shows it"));
         }
 
+        if (found.Definition.Sites.IsEmpty)
+        {
+            return Plan.Refuse(new Problem(ProblemCode.TableConflict, $"{found.Name} is shared no longer; nothing was done", HeaderNames.Resolve));
+        }
+
         // It is stamped where it is applied: another write may come before.
         return Plan.Propose(EntryCodec.EncodeTransactionOf(EntryFormats.OfLeaderless, new Transaction(
             found.Requirement is { } requirement ? [requirement] : [],
-            [],
+            Condition.From(found.Name, key, call.Terms.When) is { } condition ? [condition] : [],
             [new Operation.MergeRow(found.Name, SharedRecord.Resolve(key, seen, value is null ? (ReadOnlyMemory<byte>?)null : row).ToArray())],
-            [])));
+            [new Operation.Range(found.Name, key, (byte[])[.. key, 0], Limit: 1, KeysOnly: true)])));
     }
 
     /// <inheritdoc/>
     public override ValueTask ShowAsync(Call call, Outcome outcome)
     {
+        if (outcome is Outcome.Transacted { Succeeded: false, Results: [OperationResult.Ranged standing] })
+        {
+            return call.RefuseAsync(Refusals.Precondition(call.Terms, outcome.Revision, standing.Rows is [var row] ? row.Revision : 0));
+        }
+
         if (outcome is not Outcome.Transacted { Succeeded: true } done)
         {
             throw new InvariantException($"no answer for {outcome}");

@@ -1,119 +1,123 @@
-using System.Globalization;
-using System.Text.Json;
+using System.Buffers.Text;
 using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Sites;
 using RaftCluster.Node.Tables;
-using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Sites;
 
 /// <summary>
-/// <c>GET /v1/sites/{name}/changes</c>: what the site of this name does not have, for it to ask. <c>from=REVISION</c> follows what is written,
-/// and waits for it as long as <c>wait</c> says; <c>copy=TABLE&amp;after=KEY</c> reads a table page by page, with
-/// <c>removed=true</c> what was removed from it.
+/// <c>GET /v1/sites/{name}/changes</c>: the site of this name asks for what it lacks. <c>from=REVISION</c> follows what is written, and waits for it
+/// as long as <c>wait</c> says. <c>copy=TABLE&amp;at=REVISION&amp;after=PLACE</c> reads a table page by page.
 /// </summary>
-internal static class SiteFeed
+/// <param name="call">The request.</param>
+/// <param name="name">The site that asks.</param>
+/// <param name="id">Its id; 0 when it states none.</param>
+/// <param name="lineage">Its first id; null when it states none.</param>
+internal sealed class SiteFeed(Call call, string name, ulong id, ulong? lineage)
 {
+    /// <summary>The rest after writes that are not for the site, so that a busy cluster does not look once for each.</summary>
+    private static readonly TimeSpan _rest = TimeSpan.FromMilliseconds(15);
+
+    private static readonly TimeSpan _confirmation = TimeSpan.FromSeconds(2);
+
     /// <summary>Answers the request.</summary>
-    public static async ValueTask AnswerAsync(Call call)
+    public static ValueTask AnswerAsync(Call call)
     {
-        var problem = SitePath.Read(call, out var name);
-        var copy = call.Query.Take("copy");
-        var after = call.Query.Take("after") ?? "";
-        var wrong = call.Query.TakeSwitch("removed", out var removed);
-        var from = Numbers.Read(call.Query.Take("from") ?? "1", 1, long.MaxValue);
-        problem ??= wrong ?? call.Query.RefuseRest("copy", "after", "from", "removed")
-            ?? (from is null ? Problem.Malformed("from", "from is a revision, from 1 on") : null)
-            ?? (copy is null || TableNames.IsValid(copy) ? null : Problem.Malformed("copy", $"copy is a shared table, and '{copy}' is no name of one: {TableNames.Form}"));
-        var key = new byte[after.Length];
-        if (problem is null && !Convert.TryFromBase64String(after, key, out var length))
-        {
-            problem = Problem.Malformed("after", "after is the key that the page before ended with, in base64");
-        }
-        else
-        {
-            _ = Convert.TryFromBase64String(after, key, out length);
-            key = key[..length];
-        }
-
-        if (problem is not null)
-        {
-            await call.RefuseAsync(problem);
-            return;
-        }
-
-        if (copy is null)
-        {
-            await FollowAsync(call, name, from!.Value, call.Terms.Wait);
-            return;
-        }
-
-        using var rows = call.Api.Store.Read();
-        if (Open(call, rows, name, out var own) is not { } changes)
-        {
-            await call.RefuseAsync(SitePath.Absent(name));
-            return;
-        }
-
-        if (changes.Tables(rows).All(table => table.Name != copy))
-        {
-            await call.RefuseAsync(TablePath.Absent(copy, "copy"));
-            return;
-        }
-
-        var page = removed ? SharedChanges.CopyRemoved(rows, copy, key, out var last) : changes.Copy(rows, copy, key, out last);
-        await ShowAsync(call, rows, own, changes, [new SharedTransaction(0, page)], next: 0, last is null ? null : Convert.ToBase64String(last));
+        var (copy, after, id, lineage) = (call.Query.Take("copy"), call.Query.Take("after") ?? "", call.Query.Take("id"), call.Query.Take("lineage"));
+        var (from, at) = (Numbers.Read(call.Query.Take("from") ?? "1", 1, long.MaxValue), Numbers.Read(call.Query.Take("at") ?? "1", 1, long.MaxValue));
+        var problem = SitePath.Read(call, out var name) ?? call.Query.RefuseRest("copy", "after", "from", "at", "id", "lineage")
+            ?? Require(from is not null, "from", "a revision, from 1 on")
+            ?? Require(at is not null, "at", "a revision, from 1 on")
+            ?? Require(id is null || SiteIds.Read(id) is not null, "id", "16 hexadecimal digits")
+            ?? Require(lineage is null || SiteIds.Read(lineage) is not null, "lineage", "16 hexadecimal digits")
+            ?? Require(copy is null || TableNames.IsValid(copy), "copy", $"the name of a shared table: {TableNames.Form}")
+            ?? Require(after.Length < 2048 && Base64.IsValid(after), "after", "the place at which the page before ended, in base64");
+        var feed = new SiteFeed(call, name, SiteIds.Read(id) ?? 0, SiteIds.Read(lineage));
+        return problem is not null ? call.RefuseAsync(problem)
+            : copy is null ? feed.FollowAsync(from!.Value)
+            : feed.CopyAsync(copy, at!.Value, Convert.FromBase64String(after));
     }
 
-    private static async ValueTask FollowAsync(Call call, string name, long from, TimeSpan wait)
+    private static Problem? Require(bool holds, string parameter, string form) => holds ? null : Problem.Malformed(parameter, $"{parameter} is {form}");
+
+    private async ValueTask CopyAsync(string table, long revision, byte[] after)
     {
-        using var deadline = Deadline.Start(wait, call.Api.Time);
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, call.Aborted);
+        SitePage? page = null;
+        var problem = (call.Api.Store.Applied.Revision < revision ? await ConfirmAsync() : null)
+            ?? Require(call.Api.Store.Applied.Revision >= revision, "at", "a revision that has happened")
+            ?? Read(changes => page = changes.Copy(table, revision, after));
+        await (page is null ? call.RefuseAsync(problem ?? TablePath.Absent(table, "copy")) : ShowAsync(page));
+    }
+
+    private async ValueTask FollowAsync(long from)
+    {
+        using var deadline = Deadline.Start(call.Terms.Wait, call.Api.Time);
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, call.Aborted, call.Api.Health.Ending);
+        var (isLast, moved, isDefined) = (call.Terms.Wait == TimeSpan.Zero, false, false);
         while (true)
         {
-            var passage = wait == TimeSpan.Zero ? Passage.Open : await call.Api.Gate.WaitForRevisionAsync(from, stop.Token);
-            using var rows = call.Api.Store.Read();
-            if (Open(call, rows, name, out var own) is not { } changes)
+            // A node that is cut off from its cluster must not say that there is nothing new.
+            SitePage page = null!;
+            if (((isLast ? await ConfirmAsync() : null) ?? Read(changes => (page, isDefined) = (changes.Follow(from), changes.MetDefinition))) is { } problem)
             {
-                await call.RefuseAsync(SitePath.Absent(name));
+                await call.RefuseAsync(problem);
                 return;
             }
 
-            // What concerns nobody there is no reason to answer.
-            var found = changes.Follow(rows, from, out var next, out var isDefined);
-            if (found is null || found.Count > 0 || isDefined || passage != Passage.Open || deadline.IsOver || wait == TimeSpan.Zero)
+            moved |= page.Head.Moved;
+            if (isLast || isDefined || !page.Changes.IsEmpty || page.Head.Next <= page.Head.Revision)
             {
-                await ShowAsync(call, rows, own, changes, found ?? [], found is null ? 0 : next, after: null);
+                await ShowAsync(page with { Head = page.Head with { Moved = moved } });
                 return;
             }
 
-            from = next;
+            if (page.Head.Next > from)
+            {
+                await Task.Delay(_rest, call.Api.Time, stop.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+
+            from = page.Head.Next;
+            isLast = stop.IsCancellationRequested || await call.Api.Gate.WaitForRevisionAsync(from, stop.Token) != Passage.Open;
         }
     }
 
-    private static SharedChanges? Open(Call call, IRowReader rows, string name, out OwnSite own)
+    private async ValueTask<Problem?> ConfirmAsync()
     {
-        var (known, others) = SiteRow.ReadAll(rows);
-        own = known!;
-        return known is not null && others.FirstOrDefault(other => other.Name == name) is { } site ? new SharedChanges(call.Api.Definitions, site, known) : null;
+        using var limit = new CancellationTokenSource(_confirmation, call.Api.Time);
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, call.Aborted, call.Api.Health.Ending);
+        return await call.Api.Gate.ConfirmAsync(stop.Token) == Passage.Open
+            ? null
+            : new Problem(ProblemCode.NotCaughtUp, "no leader confirms that this node has the newest changes") { Retryable = true };
     }
 
-    private static async ValueTask ShowAsync(
-        Call call, IRowReader rows, OwnSite own, SharedChanges changes, List<SharedTransaction> found, long next, string? after)
+    private Problem? Read(Action<SharedChanges> read)
     {
-        var tables = new Dictionary<string, JsonElement>(StringComparer.Ordinal);
-        foreach (var table in changes.Tables(rows))
+        using var rows = call.Api.Store.Read();
+        if (OwnSite.Read(rows) is not { } own || SiteRow.Read(rows, name) is not { } site)
         {
-            using var definition = JsonDocument.Parse(DefinitionWriter.Told(table.Definition));
-            tables.Add(table.Name, definition.RootElement.Clone());
+            return OwnSite.Read(rows)?.Name == name ? new Problem(ProblemCode.Conflict, $"this cluster is called {name} itself: each site needs a name of its own") : SitePath.Absent(name);
         }
 
-        var time = (call.Api.Time.GetUtcNow() - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
-        var answer = new SiteChanges(
-            own.Name, own.Id.ToString("x16", CultureInfo.InvariantCulture), time, rows.Position.Revision, next, tables, found, after);
-        call.SetHeaders(StatusCodes.Status200OK, rows.Position.Revision);
-        call.Response.ContentType = "application/json";
+        if (own.Cluster != call.Api.Options.ClusterId)
+        {
+            return new Problem(ProblemCode.NotCaughtUp, "this site was restored, and has no new id yet") { Retryable = true };
+        }
+
+        if (site.Id != 0 && (lineage ?? site.Lineage) != site.Lineage)
+        {
+            return new Problem(
+                ProblemCode.Conflict, $"{own.Name} knows another cluster as {name}. If that one is lost, run 'raftctl site remove {name}' at {own.Name} and link the two anew");
+        }
+
+        read(new SharedChanges(rows, call.Api.Definitions, own, site, id, call.Api.Consensus.Clock));
+        return null;
+    }
+
+    private async ValueTask ShowAsync(SitePage page)
+    {
+        call.SetHeaders(StatusCodes.Status200OK, page.Head.Revision);
+        call.Response.ContentType = SitePage.ContentType;
         call.Response.Headers.CacheControl = "no-store";
-        await call.EndAsync(JsonSerializer.SerializeToUtf8Bytes(answer, SiteJson.Default.SiteChanges));
+        await call.EndAsync(page.ToArray());
     }
 }

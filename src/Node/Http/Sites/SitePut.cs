@@ -16,6 +16,7 @@ namespace RaftCluster.Node.Http.Sites;
 internal sealed class SitePut(string name, ImmutableArray<Uri> urls) : Write
 {
     private const int Longest = 64 << 10;
+    private const int MostSites = 8;
     private const int MostUrls = 16;
 
     /// <summary>Answers the request.</summary>
@@ -53,14 +54,20 @@ internal sealed class SitePut(string name, ImmutableArray<Uri> urls) : Write
                 : $"{name} is this cluster's own name; nothing was done"));
         }
 
-        if (urls.IsEmpty && own is not null && own.Name != name && !others.IsEmpty)
+        if (urls.IsEmpty && own is not null && own.Name != name && (!others.IsEmpty || SharedChanges.Tables(rows, call.Api.Definitions).Any()))
         {
-            return Plan.Refuse(new Problem(ProblemCode.Conflict, $"this site is known to others as {own.Name}: remove them first; nothing was done"));
+            return Plan.Refuse(new Problem(ProblemCode.Conflict, $"this site is known to others as {own.Name}: unshare its tables and remove them first; nothing was done"));
         }
 
+        if (!urls.IsEmpty && known is null && others.Length >= MostSites - 1)
+        {
+            return Plan.Refuse(new Problem(ProblemCode.Conflict, $"at most {MostSites} sites are linked, this one among them; nothing was done"));
+        }
+
+        // The link may move its position meanwhile. To set it back does no harm: changes that come twice change nothing.
         var put = urls.IsEmpty
-            ? new OwnSite(name, call.Api.History.ClusterId).ToPut()
-            : (known is null ? new SiteRow(name, urls, null, 0, []) : known with { Urls = urls }).ToPut();
+            ? OwnSite.For(name, call.Api.Options.ClusterId, own).ToPut()
+            : ((known ?? new SiteRow(urls, 0, [])) with { Name = name, Urls = urls }).ToPut();
         return Plan.Propose(EntryCodec.EncodeTransactionOf(EntryFormats.OfLeaderless, Transaction.Of(put)));
     }
 
@@ -72,6 +79,7 @@ internal sealed class SitePut(string name, ImmutableArray<Uri> urls) : Write
             throw new InvariantException($"no answer for {outcome}");
         }
 
+        call.Api.Sites?.Wake();
         return RowAnswers.WrittenAsync(call, done.Revision, written.Version);
     }
 
@@ -100,7 +108,8 @@ internal sealed class SitePut(string name, ImmutableArray<Uri> urls) : Write
             if (item.ValueKind != JsonValueKind.String
                 || !Uri.TryCreate(item.GetString(), UriKind.Absolute, out var url)
                 || (url.Scheme != Uri.UriSchemeHttp && url.Scheme != Uri.UriSchemeHttps)
-                || url.PathAndQuery != "/")
+                || url.PathAndQuery != "/"
+                || url.UserInfo.Length > 0)
             {
                 return new Fault(Places.Item("urls", read.Count), "is no address of a node: http://host:port");
             }
@@ -116,7 +125,7 @@ internal sealed class SitePut(string name, ImmutableArray<Uri> urls) : Write
 /// <summary><c>DELETE /v1/sites/{name}</c>: nothing more comes from there. The tables stay as they are.</summary>
 /// <param name="name">The site.</param>
 internal sealed class SiteDelete(string name)
-    : PlainWrite(EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Delete(SystemTables.Sites, Encoding.UTF8.GetBytes(name)))))
+    : PlainWrite(EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Delete(SystemTables.Sites, Encoding.UTF8.GetBytes(name)), LocalSite.DropStaged(name))))
 {
     /// <summary>Answers the request.</summary>
     public static ValueTask AnswerAsync(Call call) => (SitePath.Read(call, out var name) ?? call.Query.RefuseRest()) is { } problem
@@ -126,7 +135,7 @@ internal sealed class SiteDelete(string name)
     /// <inheritdoc/>
     public override ValueTask ShowAsync(Call call, Outcome outcome) => outcome switch
     {
-        Outcome.Transacted { Results: [OperationResult.Deleted { Existed: true }] } done => RowAnswers.DeletedAsync(call, done.Revision),
+        Outcome.Transacted { Results: [OperationResult.Deleted { Existed: true }, _] } done => RowAnswers.DeletedAsync(call, done.Revision),
         Outcome.Transacted absent => call.RefuseAsync(SitePath.Absent(name) with { Revision = absent.Revision }),
         _ => throw new InvariantException($"no answer for {outcome}"),
     };

@@ -15,6 +15,7 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 ///   sum (1)             = count:u16, (origin:u64, number:i64, length:u16, part) × count
 ///   set (2) and map (3) = count:u32, (length:u32, item, count:u16, (stamp, length:u32, JSON) × count) × count
 /// </code>
+/// A row without a list of columns may have any members. So a column count or a name length of 65,535 is followed by the true one as u32.
 /// </summary>
 internal static class MergedRowCodec
 {
@@ -42,10 +43,15 @@ internal static class MergedRowCodec
 
         Write(writer, row.Last);
         writer.ShortBytes(row.Head.Span, ushort.MaxValue, Limit);
-        writer.U16(row.Columns.Count, Limit);
+        writer.U16(Math.Min(row.Columns.Count, ushort.MaxValue), Limit);
+        if (row.Columns.Count >= ushort.MaxValue)
+        {
+            writer.U32((uint)row.Columns.Count);
+        }
+
         foreach (var (name, column) in row.Columns)
         {
-            writer.Text(name, ushort.MaxValue, Limit);
+            writer.Key(Encoding.UTF8.GetBytes(name));
             Write(writer, column);
         }
     }
@@ -69,9 +75,9 @@ internal static class MergedRowCodec
         var last = ReadStamp(ref reader);
         var head = reader.Slice(reader.U16("head length"), "head").ToArray();
         var columns = MergedRow.None.Columns.ToBuilder();
-        for (var left = reader.U16("column count"); left > 0; left--)
+        for (var left = reader.U16("column count") is < ushort.MaxValue and var count ? count : reader.U32("column count"); left > 0; left--)
         {
-            var name = reader.Text(ushort.MaxValue, "column name");
+            var name = Encoding.UTF8.GetString(reader.Key("column name"));
             columns[name] = ReadColumn(ref reader);
         }
 

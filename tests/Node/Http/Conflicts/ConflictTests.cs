@@ -80,6 +80,11 @@ public sealed class ConflictTests
     /// <summary>Has two writers, who don't know of each other, write the row: first <c>{"n":1}</c>, then <c>{"n":2}</c>.</summary>
     private static async Task ConflictAsync(TestNode node, bool isShared, string rule)
     {
+        if (isShared)
+        {
+            await node.SendAsync("PUT", "/v1/sites/eu", """{"own":true}""");
+        }
+
         var kind = isShared ? "\"sites\":[\"eu\",\"us\"]" : "\"leaderless\":{}";
         Assert.Equal(201, (await node.SendAsync("PUT", "/v1/tables/t", $$"""{{{kind}},"conflicts":"{{rule}}"}""")).Status);
         if (isShared)

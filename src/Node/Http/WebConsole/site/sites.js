@@ -5,7 +5,7 @@ import { command, h, notice, setText } from './dom.js';
 import { age, many, number } from './format.js';
 import { failureNotice } from './rows.js';
 
-const COLUMNS = ['Site', 'State', 'Behind', 'Last heard', 'Addresses'];
+const COLUMNS = ['Site', 'State', 'Lag', 'Backlog', 'Clock', 'Tables', 'Last heard', 'Addresses'];
 const PERIOD = 2000;
 
 export const title = 'Sites';
@@ -29,9 +29,10 @@ export function mount(root) {
 
   async function show() {
     try {
-      const { name, conflicts, lost, items } = await get('/v1/sites?wait=1s', { signal: ending.signal, patience: 4000 });
+      const { name, conflicts, lost, items, unlinked } = await get('/v1/sites?wait=1s', { signal: ending.signal, patience: 4000 });
       [name ?? 'without a name', number(conflicts), number(lost)].forEach((text, at) => setText(facts.children[at].lastChild, text));
-      said.replaceChildren(...(items.length === 0 ? [notice('', 'No other cluster is linked with this one.')] : []));
+      said.replaceChildren(...(items.length === 0 ? [notice('', 'No other cluster is linked with this one.')] : []),
+        ...unlinked.map(site => notice('', `Tables are shared with ${site}, which is not linked.`)));
       const rows = items.map(site => [site, toldOf(site)]);
       if (body.children.length !== rows.length || rows.some(([site], at) => body.rows[at].cells[0].textContent !== site.name)) {
         body.replaceChildren(...rows.map(([site, told]) => h('tr', {}, h('th', { scope: 'row' }, site.name), told.map((_, at) => h('td', { 'data-name': COLUMNS[at + 1] })))));
@@ -49,8 +50,11 @@ export function mount(root) {
 }
 
 const toldOf = site => [
-  site.waits === null ? 'linked' : `waits: ${site.waits}`,
-  site.behind > 0 || site.lagMs > 0 ? `${many(site.behind, 'revision')}, for ${age(site.lagMs)}` : 'nothing',
+  site.waits !== null ? `waits: ${site.waits}` : site.copying !== null ? `copies ${site.copying}` : 'linked',
+  site.lagMs > 0 ? age(site.lagMs) : 'none',
+  site.backlog > 0 ? `${many(site.backlog, 'revision')}, ${age(site.backlogMs)} old` : 'none',
+  site.clockOffsetMs === undefined ? '–' : `${site.clockOffsetMs < 0 ? '−' : '+'}${age(Math.abs(site.clockOffsetMs))}`,
+  site.tables.join(', ') || 'none',
   site.heardMsAgo === undefined ? 'never' : `${age(site.heardMsAgo)} ago`,
   site.urls.map(url => url.replace(/^https?:\/\//, '')).join(', '),
 ];

@@ -1,0 +1,129 @@
+using System.Collections.Concurrent;
+using System.Text.Json;
+using RaftCluster.Chaos.Cluster;
+using RaftCluster.Chaos.Faults;
+using RaftCluster.Chaos.Runs;
+using RaftCluster.Chaos.Workloads;
+
+namespace RaftCluster.Chaos.Sites;
+
+/// <summary>One of the clusters that share tables, and the way of clients to it.</summary>
+internal sealed class Site(string name, ChaosRun run, RunOptions options) : IAsyncDisposable
+{
+    private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(4);
+    private static readonly TimeSpan _bound = TimeSpan.FromSeconds(90);
+
+    private readonly ConcurrentDictionary<Uri, ConcurrentBag<HttpConnection>> _idle = new();
+    private NodeProcess? _restored;
+    private bool _isDestroyed;
+
+    public string Name => name;
+
+    /// <summary>Its first cluster, with the faults inside it.</summary>
+    public ChaosRun Run => run;
+
+    /// <summary>Its nodes now; none while it is lost.</summary>
+    public IReadOnlyList<NodeProcess> Nodes => _restored is not null ? [_restored] : _isDestroyed ? [] : run.Group.Nodes;
+
+    /// <summary>Rises when it is restored.</summary>
+    public int Life { get; private set; }
+
+    private string Backup => Path.Combine(options.Folder, "site.raftbackup");
+
+    /// <summary>Sends a request once, to any node.</summary>
+    public async Task<SiteAnswer> SendAsync(string method, string target, string? body = null, params (string, string)[] headers)
+    {
+        if (Nodes is not { Count: > 0 } nodes)
+        {
+            return new SiteAnswer(Fate.Refused, null);
+        }
+
+        var url = nodes[Random.Shared.Next(nodes.Count)].Http;
+        var idle = _idle.GetOrAdd(url, static _ => []);
+        var connection = idle.TryTake(out var open) ? open : new HttpConnection(url, _timeLimit);
+        try
+        {
+            var answer = await connection.SendAsync(method, target, body, [("Raft-Wait", "2s"), .. headers]);
+            return new SiteAnswer(answer.Status < 300 ? Fate.Done : answer.Status < 500 || answer.Outcome == "not-applied" ? Fate.Refused : Fate.Unknown, answer);
+        }
+        catch (Exception failed) when (failed is IOException or TimeoutException or NotSentException)
+        {
+            return new SiteAnswer(failed is NotSentException ? Fate.Refused : Fate.Unknown, null);
+        }
+        finally
+        {
+            idle.Add(connection);
+        }
+    }
+
+    /// <summary>Sends a request until it is done.</summary>
+    /// <exception cref="HarnessException">It never was.</exception>
+    public async Task<JsonElement> InsistAsync(string method, string target, string? body = null)
+    {
+        SiteAnswer last = null!;
+        return await Until.IsAsync(_bound, async () => (last = await SendAsync(method, target, body)).Fate == Fate.Done)
+            ? last.Json
+            : throw new HarnessException($"{name} does not do {method} {target}: {last.Http?.Text ?? NodeProcess.Ends(Nodes)}");
+    }
+
+    /// <summary>Its newest revision.</summary>
+    public async Task<long> RevisionAsync() => (await InsistAsync("GET", "/v1/kv?prefix=none")).GetProperty("revision").GetInt64();
+
+    /// <summary>Takes a backup, as soon as a node gives one.</summary>
+    public async Task SaveAsync()
+    {
+        SiteAnswer last = null!;
+        await File.WriteAllBytesAsync(
+            Backup,
+            await Until.IsAsync(_bound, async () => (last = await SendAsync("GET", "/v1/snapshot")).Fate == Fate.Done) ? last.Http!.Body : throw new HarnessException($"{name} gives no backup"));
+    }
+
+    /// <summary>Kills all its nodes for good.</summary>
+    public async Task DestroyAsync()
+    {
+        if (!_isDestroyed)
+        {
+            _isDestroyed = true;
+            await run.DisposeAsync();
+        }
+    }
+
+    /// <summary>Starts one node from the backup, at the address of the first one that it had.</summary>
+    public async Task RestoreAsync()
+    {
+        var (program, member) = (run.Context.Program, run.Network.Members[0]);
+        string[] place = ["--data", Path.Combine(options.Folder, "restored"), "--node", "r1", "--http", member.Url.GetLeftPart(UriPartial.Authority), "--peer", member.Peer];
+        await Tool.RunAsync(program.Command[0], [.. program.Command.Skip(1), "backup", "restore", Backup, .. place]);
+        Dictionary<string, string> environment = options.Mutant is null ? [] : new() { ["RAFTCLUSTER_MUTANT"] = options.Mutant };
+        Life++;
+        _restored = new NodeProcess(program, "r1", member.Url, [.. place, .. options.NodeOptions, "--exit-with-parent"], environment, Path.Combine(options.Folder, "r1.out"));
+        _restored.Start();
+        _ = await RevisionAsync();
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        foreach (var connection in _idle.Values.SelectMany(static idle => idle))
+        {
+            connection.Dispose();
+        }
+
+        await (_restored?.DisposeAsync() ?? default);
+        await DestroyAsync();
+    }
+}
+
+/// <summary>The end of a request.</summary>
+/// <param name="Fate">Whether it was done.</param>
+/// <param name="Http">The answer; null when none came.</param>
+internal sealed record SiteAnswer(Fate Fate, HttpAnswer? Http)
+{
+    public JsonElement Json => JsonElement.Parse(Http!.Body);
+
+    /// <summary>Whether it says what a row is, or that there is none.</summary>
+    public bool IsRead => Http?.Status is 200 or 404;
+
+    /// <summary>The condition that the row is still as it was read.</summary>
+    public (string, string) Unchanged => Http!.Headers.TryGetValue("ETag", out var tag) ? ("If-Match", tag) : ("If-None-Match", "*");
+}

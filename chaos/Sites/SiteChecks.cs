@@ -1,0 +1,95 @@
+using RaftCluster.Chaos.Checks;
+using RaftCluster.Chaos.Checks.Registers;
+
+namespace RaftCluster.Chaos.Sites;
+
+/// <summary>Holds what the sites show at rest against what their clients wrote and read.</summary>
+internal static class SiteChecks
+{
+    public static IEnumerable<Violation> Of(SiteHistory history, IReadOnlyList<SitePicture> pictures)
+    {
+        var writes = history.Writes.Where(static write => write.Fate != Fate.Refused).ToLookup(static write => write.Table == SiteLoad.Left);
+        return
+        [
+            .. pictures.Skip(1).SelectMany(picture => Differences(pictures[0], picture).Concat(Differences(picture, pictures[0]))),
+            .. pictures.SelectMany(picture => OfVersions([.. writes[false]], picture).Concat(OfTransactions([.. writes[true]], picture))),
+            .. OfHomes(history, pictures[0]),
+        ];
+    }
+
+    private static IEnumerable<Violation> Differences(SitePicture one, SitePicture other) =>
+        one.Values.Select(static value => value.ToString()).Except(other.Values.Select(static value => value.ToString()))
+            .Select(value => new Violation(Promise.SitesAreEqual, other.Site, $"{value}, as at {one.Site}", "nothing like it"));
+
+    /// <summary>Each write is there, among the conflicts, or was replaced by a writer that had read it. A replaced one does not come back.</summary>
+    private static IEnumerable<Violation> OfVersions(List<SiteWrite> writes, SitePicture picture)
+    {
+        var shown = picture.Values.Where(static value => value.Id != 0 && SiteLoad.Contested.Contains(value.Table)).ToLookup(static value => value.Id);
+        var replacers = writes.SelectMany(static write => write.Read, static (write, id) => (write, id)).ToLookup(static one => one.id, static one => one.write);
+        foreach (var write in writes.Where(static write => write.Id != 0))
+        {
+            var subject = $"{write.Table}/{write.Key} at {picture.Site}";
+            if (write.Fate == Fate.Done && !shown.Contains(write.Id) && !replacers.Contains(write.Id))
+            {
+                yield return new Violation(Promise.NothingAcknowledgedIsLost, subject, $"{write.Id} of {write.Site}, which no writer had read", "it neither as the row nor as a conflict");
+            }
+
+            if (shown[write.Id].Any(static value => value.State != "lost") && replacers[write.Id].FirstOrDefault(static later => later.Fate == Fate.Done) is { } replacer)
+            {
+                yield return new Violation(Promise.NothingComesBack, subject, $"no {write.Id}, which {replacer.Site} {(replacer.Id == 0 ? "removed" : "replaced")}", "it");
+            }
+        }
+
+        foreach (var id in shown.Select(static same => same.Key).Except(writes.Select(static write => write.Id)))
+        {
+            yield return new Violation(Promise.NothingComesFromNowhere, picture.Site, "values of writes that were not refused", $"{shown[id].First()}");
+        }
+    }
+
+    /// <summary>No row of a transaction is written again, so its revision says when readers of that site first saw it.</summary>
+    private static IEnumerable<Violation> OfTransactions(List<SiteWrite> writes, SitePicture picture)
+    {
+        var rows = picture.Values.Where(static value => value.State == "row").ToLookup(static value => value.Table);
+        var (left, right) = (rows[SiteLoad.Left].ToDictionary(static row => row.Id), rows[SiteLoad.Right].ToDictionary(static row => row.Id));
+        var marks = picture.Values.Where(static value => value.State == "mark").Select(static value => value.Key).ToHashSet();
+        foreach (var write in writes)
+        {
+            var (subject, row, other) = ($"transaction {write.Key} at {picture.Site}", left.GetValueOrDefault(write.Id), right.GetValueOrDefault(write.Id));
+            var missing = write.Read.FirstOrDefault(cause => row?.Revision < (left.GetValueOrDefault(cause)?.Revision ?? long.MaxValue));
+            var broken = row?.Revision != other?.Revision ? new Violation(Promise.TransactionsAreAtomic, subject, "both rows in one revision", $"{row?.Revision} and {other?.Revision}")
+                : row is null ? write.Fate == Fate.Done ? new Violation(Promise.NothingAcknowledgedIsLost, subject, "its rows", "none") : null
+                : row.Version != 1 ? new Violation(Promise.ExactlyOnce, subject, "rows that were written once", $"version {row.Version}")
+                : missing != 0 ? new Violation(Promise.CausesComeFirst, subject, $"its cause {missing} by revision {row.Revision}", "it later, or never")
+                : write.Id % SiteLoad.MarkEach == 0 && !marks.Contains($"{write.Id}") ? new Violation(Promise.MergesAreExact, subject, "its member in the map", "none")
+                : null;
+            if (broken is not null)
+            {
+                yield return broken;
+            }
+        }
+
+        if (rows[SiteLoad.Sums].Sum(static row => row.Id) is var sum && sum != left.Count)
+        {
+            yield return new Violation(Promise.MergesAreExact, $"the sum at {picture.Site}", $"{left.Count}, one for each transaction", $"{sum}");
+        }
+    }
+
+    private static IEnumerable<Violation> OfHomes(SiteHistory history, SitePicture picture)
+    {
+        var shown = picture.Values.Where(static value => value.Table == SiteLoad.Home).ToLookup(static value => value.Key);
+        foreach (var steps in history.Steps.GroupBy(static step => step.Key, static step => step.Step))
+        {
+            var last = new RegisterStep(StepKind.Read, shown[steps.Key].FirstOrDefault()?.Id ?? 0, 0, history.Now, history.Now + 1);
+            var verdict = Linearizer.Judge([.. steps.OrderBy(static step => step.Begin), last]);
+            if (verdict is Linearity.Undecided undecided)
+            {
+                throw new HarnessException($"{SiteLoad.Home}/{steps.Key}: {undecided.Why}");
+            }
+
+            if (verdict is Linearity.Broken || shown[steps.Key].Count() > 1)
+            {
+                yield return new Violation(Promise.Linearizable, $"{SiteLoad.Home}/{steps.Key}", "one order of all its steps, and no conflict", string.Join(", ", shown[steps.Key]));
+            }
+        }
+    }
+}

@@ -1,0 +1,147 @@
+using System.Text.Json;
+using RaftCluster.Chaos.Checks.Registers;
+using RaftCluster.Chaos.Cluster;
+
+namespace RaftCluster.Chaos.Sites;
+
+/// <summary>The clients of all sites.</summary>
+internal sealed class SiteLoad(IReadOnlyList<Site> sites, SiteHistory history, Random seeds)
+{
+    /// <summary>Each transaction writes a new row into both of these tables, and adds 1 to a row of <see cref="Sums"/>.</summary>
+    public const string Left = "left", Right = "right";
+
+    public const string Sums = "sums";
+
+    /// <summary>Its rows are written at the first site.</summary>
+    public const string Home = "home";
+
+    /// <summary>One transaction of so many also puts its id into a map.</summary>
+    public const int MarkEach = 25;
+
+    private const int StepsOfRegister = 24;
+
+    private int _steps;
+    private int _duels;
+
+    /// <summary>The tables whose rows several sites write at once. Each has the name of its strategy.</summary>
+    public static IReadOnlyList<string> Contested { get; } = ["newest", "record", "prompt"];
+
+    public static IReadOnlyList<string> Tables { get; } = [.. Contested, Left, Right, Sums, Home];
+
+    /// <summary>A table's definition.</summary>
+    public static string Definition(string table, IReadOnlyList<Site> sites)
+    {
+        var rule = table switch
+        {
+            Left or Right => "\"newest\"",
+            Sums => """ "merge","columns":[{"name":"v","type":"number","merge":"sum"},{"name":"marks","type":"object","merge":"map"}]""",
+            Home => $$""" "home","home":{"":"{{sites[0].Name}}"}""",
+            _ => $"\"{table}\"",
+        };
+        return $$"""{"sites":["{{string.Join("\",\"", sites.Select(static site => site.Name))}}"],"conflicts":{{rule}}}""";
+    }
+
+    /// <summary>The id in the value of a row or a version; 0 for a delete.</summary>
+    public static int IdOf(JsonElement item) => item.GetProperty("value") is { ValueKind: JsonValueKind.Object } value ? value.GetProperty("v").GetInt32() : 0;
+
+    /// <summary>Runs the clients while something is done to the sites.</summary>
+    public async Task DuringAsync(Func<Task> act)
+    {
+        using var end = new CancellationTokenSource();
+        List<Task> clients =
+        [
+            .. Contested.Append(Contested[0]).Select(table => RepeatAsync(chance => DuelAsync(table, chance), end.Token)),
+            .. sites.Select(site => RepeatAsync(chance => TransactAsync(site, chance), end.Token)),
+            .. sites.Select(site => RepeatAsync(chance => UseHomeAsync(site, chance), end.Token)),
+        ];
+        try
+        {
+            await act();
+        }
+        finally
+        {
+            await end.CancelAsync();
+            await Task.WhenAll(clients);
+        }
+    }
+
+    private async Task RepeatAsync(Func<Random, Task> step, CancellationToken end)
+    {
+        for (var chance = new Random(seeds.Next()); !end.IsCancellationRequested; await Until.PassedAsync(TimeSpan.FromMilliseconds(chance.Next(10, 90)), end))
+        {
+            await step(chance);
+        }
+    }
+
+    /// <summary>Some sites write one row at the same moment, a few times. Most rows are left alone then, so no later write hides a wrong result.</summary>
+    private async Task DuelAsync(string table, Random chance)
+    {
+        var key = $"{(chance.Next(3) == 0 ? chance.Next(Volatile.Read(ref _duels) + 1) : Interlocked.Increment(ref _duels)) / Contested.Count}";
+        for (var rounds = chance.Next(1, 4); rounds > 0; rounds--)
+        {
+            await Task.WhenAll(sites.Where(_ => chance.Next(2) == 0).Select(site => ReplaceAsync(site, table, key, chance.Next(4) == 0, chance.Next(4) == 0)));
+            await Task.Delay(chance.Next(80));
+        }
+    }
+
+    /// <summary>Replaces exactly the versions that it has read: by their context, or under the condition that nothing came since.</summary>
+    private async Task ReplaceAsync(Site site, string table, string key, bool removes, bool resolves)
+    {
+        var (path, life) = ($"/v1/tables/{table}/rows/{key}", site.Life);
+        if (await site.SendAsync("GET", $"{path}?conflicts=true") is not { IsRead: true } read || site.Life != life)
+        {
+            return;
+        }
+
+        List<int> versions = read.Fate == Fate.Done ? [.. read.Json.GetProperty("versions").EnumerateArray().Select(IdOf)] : [];
+        resolves = versions.Count > 0 && (resolves || (table == "prompt" && versions.Count > 1));
+        // No condition notices a version that stands beside a delete, and in record a plain write replaces it.
+        var id = removes && table != "record" && versions is [> 0, ..] ? 0 : history.NewId();
+        var begin = history.Now;
+        var written = await site.SendAsync(
+            id == 0 ? "DELETE" : "PUT", path, id == 0 ? null : $$"""{"v":{{id}}}""", resolves ? ("Raft-Resolve", read.Json.GetProperty("context").GetString()!) : read.Unchanged);
+        history.Add(new SiteWrite(id, site.Name, table, key, versions, written.Fate, begin));
+    }
+
+    /// <summary>Reads the latest transactions of its own site and of any one, and writes a transaction that follows from them.</summary>
+    private async Task TransactAsync(Site site, Random chance)
+    {
+        var (causes, life) = (new List<int>(), site.Life);
+        foreach (var writer in new[] { site, sites[chance.Next(sites.Count)] }.Distinct())
+        {
+            if (await site.SendAsync("GET", $"/v1/tables/{Left}/rows?prefix={writer.Name}-&order=desc&limit=1") is not { Fate: Fate.Done } read || site.Life != life)
+            {
+                return;
+            }
+
+            causes.AddRange(read.Json.GetProperty("items").EnumerateArray().Select(IdOf));
+        }
+
+        var (id, begin) = (history.NewId(), history.Now);
+        var key = $"{site.Name}-{id:d9}";
+        var mark = id % MarkEach != 0 ? "" : $$$$""",{"op":"patch","table":"{{{{Sums}}}}","key":"marks","value":{"marks":{"{{{{id}}}}":1}}}""";
+        var written = await site.SendAsync("POST", "/v1/txn", $$$"""
+            {"then":[{"op":"put","table":"{{{Left}}}","key":"{{{key}}}","value":{"v":{{{id}}}}},{"op":"put","table":"{{{Right}}}","key":"{{{key}}}","value":{"v":{{{id}}}}},
+            {"op":"add","table":"{{{Sums}}}","key":"count","column":"v"}{{{mark}}}]}
+            """);
+        history.Add(new SiteWrite(id, site.Name, Left, key, causes, written.Fate, begin));
+    }
+
+    /// <summary>Reads a row at its home, writes it, or swaps the value that its own site shows.</summary>
+    private async Task UseHomeAsync(Site site, Random chance)
+    {
+        var (key, life) = ($"{Interlocked.Increment(ref _steps) / StepsOfRegister}", site.Life);
+        var (path, begin, kind) = ($"/v1/tables/{Home}/rows/{key}", history.Now, chance.GetItems([StepKind.Read, StepKind.Write, StepKind.Swap], 1)[0]);
+        if (await site.SendAsync("GET", path, null, ("Raft-Site", kind == StepKind.Read ? "home" : "here")) is not { IsRead: true } read || site.Life != life)
+        {
+            return;
+        }
+
+        var (before, id) = (read.Fate == Fate.Done ? read.Json.GetProperty("v").GetInt32() : 0, history.NewId());
+        var fate = kind == StepKind.Read ? Fate.Done : (await site.SendAsync("PUT", path, $$"""{"v":{{id}}}""", kind == StepKind.Swap ? [read.Unchanged] : [])).Fate;
+        if (fate != Fate.Refused)
+        {
+            history.Steps.Enqueue((key, new RegisterStep(kind, before, id, begin, fate == Fate.Done ? history.Now : long.MaxValue)));
+        }
+    }
+}

@@ -1,0 +1,214 @@
+using System.Text.Json;
+using RaftCluster.Chaos.Checks;
+using RaftCluster.Chaos.Cluster;
+using RaftCluster.Chaos.Faults;
+using RaftCluster.Chaos.History;
+using RaftCluster.Chaos.Runs;
+using RaftCluster.Chaos.Workloads;
+using Spectre.Console;
+
+namespace RaftCluster.Chaos.Sites;
+
+/// <summary>Sites under faults, then a restore of the second one, then the loss of the last one. All come to rest and are judged after each act.</summary>
+internal sealed class SitesRun(IAnsiConsole console, RunOptions options, CancellationToken stop) : IAsyncDisposable
+{
+    /// <summary>Longer than a confirmation and a sweep of tombstones take.</summary>
+    private static readonly TimeSpan _quiet = TimeSpan.FromSeconds(5);
+
+    private static readonly TimeSpan _act = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan _bound = TimeSpan.FromSeconds(90);
+
+    /// <summary>Each site's clocks are this far behind those of the site before it.</summary>
+    private static readonly TimeSpan _skew = TimeSpan.FromSeconds(2);
+
+    private readonly List<Site> _sites = [];
+    private readonly SiteHistory _history = new();
+    private readonly Random _chance = new(options.Seed);
+
+    private List<Site> Alive => _sites.FindAll(static site => site.Nodes.Count > 0);
+
+    /// <summary>Runs the acts, up to the first that breaks a promise.</summary>
+    /// <exception cref="HarnessException">It could not be judged.</exception>
+    public async Task<IReadOnlyList<Violation>> RunAsync(int clusters, IReadOnlyList<Fault> faults, bool skewsClocks)
+    {
+        for (var at = 0; at < clusters; at++)
+        {
+            await StartAsync(at, faults, skewsClocks);
+        }
+
+        using var links = new SiteLinks(_sites);
+        await ShareAsync(links);
+        var load = new SiteLoad(_sites, _history, new Random(_chance.Next()));
+        List<(string Name, Func<long, Task> Do)> acts = [("faults", _ => DisturbAsync(links, faults)), ($"{_sites[1].Name} is restored", since => RestoreAsync(links, since))];
+        if (clusters > 2)
+        {
+            acts.Add(($"{_sites[^1].Name} is lost", LoseAsync));
+        }
+
+        foreach (var (name, act) in acts)
+        {
+            console.WriteLine(name);
+            var since = _history.Now;
+            await load.DuringAsync(() => act(since));
+            if (await JudgeAsync() is { Count: > 0 } broken)
+            {
+                return broken;
+            }
+        }
+
+        return [];
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync() => await Task.WhenAll(_sites.Select(static site => site.DisposeAsync().AsTask()));
+
+    private async Task StartAsync(int at, IReadOnlyList<Fault> faults, bool skewsClocks)
+    {
+        var name = $"s{at + 1}";
+        // With a short backlog, tombstones are swept every second.
+        var own = options with { Folder = Directory.CreateDirectory(Path.Combine(options.Folder, name)).FullName, NodeOptions = ["--site", name, "--site-backlog", "1m"] };
+        var record = new RunRecord { At = DateTimeOffset.UtcNow, Command = Environment.CommandLine, Seed = options.Seed, Nodes = [.. Enumerable.Range(1, options.Nodes).Select(static node => $"n{node}")] };
+        var run = await ChaosRun.CreateAsync(own, record, [.. faults, .. FaultList.Parse(skewsClocks ? "clock" : "none", out _)], NodeProgram.Find(options.Program), stop);
+        _sites.Add(new Site(name, run, own));
+        foreach (var node in run.Group.Nodes)
+        {
+            await (skewsClocks ? NodeShim.SetClockAsync(own.Folder, node.Id, -at * _skew) : Task.CompletedTask);
+            node.Start();
+        }
+    }
+
+    private async Task ShareAsync(SiteLinks links)
+    {
+        foreach (var table in SiteLoad.Tables)
+        {
+            _ = await _sites[0].InsistAsync("PUT", $"/v1/tables/{table}", SiteLoad.Definition(table, _sites));
+        }
+
+        foreach (var key in (string[])["count", "marks"])
+        {
+            _ = await _sites[0].InsistAsync("PUT", $"/v1/tables/{SiteLoad.Sums}/rows/{key}", """{"v":0,"marks":{}}""");
+        }
+
+        await links.LinkAsync();
+        if (await RestAsync(TimeSpan.FromSeconds(1)) is { } restless)
+        {
+            throw new HarnessException($"the sites did not link: {restless}");
+        }
+    }
+
+    private async Task DisturbAsync(SiteLinks links, IReadOnlyList<Fault> faults)
+    {
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        end.CancelAfter(options.Time);
+        await Task.WhenAll([.. _sites.Select(site => DisturbAsync(site.Run, faults, new Random(_chance.Next()))), links.DisturbAsync(new Random(_chance.Next()), end.Token), SaveAsync()]);
+        var inside = _sites.SelectMany(static site => site.Run.Journal.Records.OfType<FaultRecord>()).Where(static fault => fault.Effect == Effect.Installed);
+        console.WriteLine($"  inside the clusters: {Tally(inside.Select(static fault => fault.Fault))}");
+        console.WriteLine($"  between them: {Tally(links.Effective)}");
+
+        async Task SaveAsync()
+        {
+            await Task.Delay(options.Time / 3, stop);
+            await _sites[1].SaveAsync();
+        }
+
+        static string Tally(IEnumerable<string> names) => string.Join(", ", names.CountBy(static name => name).Select(static one => $"{one.Key} {one.Value}").DefaultIfEmpty("none"));
+    }
+
+    private async Task DisturbAsync(ChaosRun cluster, IReadOnlyList<Fault> faults, Random chance)
+    {
+        // Some faults wait for writes of the ledger, and look for them on the disks.
+        using var end = new CancellationTokenSource();
+        using var ledger = new LedgerClient(cluster.Context.World, new Random(chance.Next()), 1);
+        var writing = ledger.RunAsync(end.Token);
+        try
+        {
+            await cluster.Injector.RunAsync(Schedule.Of(faults, options.Time, chance), options.Time);
+        }
+        finally
+        {
+            await end.CancelAsync();
+            await writing;
+        }
+    }
+
+    /// <summary>The restored site takes writes before it hears of all that happened since its backup.</summary>
+    private async Task RestoreAsync(SiteLinks links, long since)
+    {
+        await DestroyAsync(_sites[1], since);
+        _ = await links.IsolateAsync(_sites[1], async () =>
+        {
+            await _sites[1].RestoreAsync();
+            await Task.Delay(_act, stop);
+        });
+        await Task.Delay(_act, stop);
+    }
+
+    private async Task LoseAsync(long since)
+    {
+        await DestroyAsync(_sites[^1], since);
+        foreach (var table in SiteLoad.Tables)
+        {
+            _ = await _sites[0].InsistAsync("PUT", $"/v1/tables/{table}", SiteLoad.Definition(table, Alive));
+        }
+
+        await Task.WhenAll(Alive.Select(site => Until.IsAsync(_bound, async () => (await site.SendAsync("DELETE", $"/v1/sites/{_sites[^1].Name}")).IsRead)));
+        await Task.Delay(_act, stop);
+    }
+
+    private async Task DestroyAsync(Site site, long since)
+    {
+        await Task.Delay(_act, stop);
+        await site.DestroyAsync();
+        _history.Lose(site.Name, since);
+    }
+
+    private async Task<List<Violation>> JudgeAsync()
+    {
+        await File.WriteAllLinesAsync(
+            Path.Combine(options.Folder, "writes.txt"),
+            _history.Writes.Select(static write => $"{write.Begin} {write.Site} {write.Table}/{write.Key} {write.Id} after [{string.Join(' ', write.Read)}] {write.Fate}")
+                .Concat(_history.Steps.Select(static step => $"{SiteLoad.Home}/{step.Key} {step.Step}")),
+            stop);
+        var broken = Alive.Where(static site => site.Life == 0).SelectMany(static site => site.Run.Violations).ToList();
+        if (await RestAsync(_quiet) is { } restless)
+        {
+            return [.. broken, new Violation(Promise.SitesComeToRest, "all sites", $"working links and no new revisions within {_bound.TotalSeconds} s of the last write", restless)];
+        }
+
+        foreach (var site in Alive)
+        {
+            if (await Agreement.AwaitAsync(site.Nodes, _bound, _quiet, stop) is { Agreed: null } different)
+            {
+                broken.Add(new Violation(Promise.NodesAreEqual, site.Name, "one state on all nodes", string.Join("; ", different.Views)));
+            }
+        }
+
+        var pictures = await Task.WhenAll(Alive.Select(SitePicture.ReadAsync));
+        var done = _history.Writes.Where(static write => write.Fate == Fate.Done).ToList();
+        var (transactions, conflicts) = (done.Count(static write => write.Table == SiteLoad.Left), pictures[0].Values.Count(static value => value.State is "open" or "lost"));
+        console.WriteLine($"  judged: {done.Count - transactions} contested writes, {conflicts} versions in conflict, {transactions} transactions, {_history.Steps.Count} steps at a home");
+        broken.AddRange(SiteChecks.Of(_history, pictures));
+        return broken.Count > 0 || (transactions > 0 && conflicts > 0 && !_history.Steps.IsEmpty) ? broken : throw new HarnessException("too little happened to prove anything");
+    }
+
+    /// <summary>Waits until all links work, and no site has had a new revision for a while.</summary>
+    /// <returns>Null when that came to be; otherwise the last state.</returns>
+    private async Task<string?> RestAsync(TimeSpan quiet)
+    {
+        var (last, changed) = ("", 0L);
+        for (var begin = _history.Now; _history.Now - begin < _bound.TotalMicroseconds; await Task.Delay(250, stop))
+        {
+            var busy = (await Task.WhenAll(Alive.Select(static site => site.InsistAsync("GET", "/v1/sites"))))
+                .SelectMany(static list => list.GetProperty("items").EnumerateArray())
+                .Where(static link => link.GetProperty("waits").ValueKind != JsonValueKind.Null || link.GetProperty("lagMs").GetInt64() > 0).ToList();
+            var state = $"revisions {string.Join(", ", await Task.WhenAll(Alive.Select(static site => site.RevisionAsync())))} {string.Join(' ', busy)}";
+            (last, changed) = (state, state == last && busy.Count == 0 ? changed : _history.Now);
+            if (_history.Now - changed >= quiet.TotalMicroseconds)
+            {
+                return null;
+            }
+        }
+
+        return last;
+    }
+}

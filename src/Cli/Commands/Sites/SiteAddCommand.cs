@@ -1,0 +1,106 @@
+using System.CommandLine;
+using RaftCluster.Client;
+
+namespace RaftCluster.Cli;
+
+/// <summary><c>raftctl site add</c>: tells two clusters of each other, and sees whether they get through.</summary>
+internal static class SiteAddCommand
+{
+    private const int Looks = 40;
+    private static readonly TimeSpan _look = TimeSpan.FromMilliseconds(100);
+
+    internal static Command Create(Terminal terminal, GlobalOptions globals, Argument<string> name)
+    {
+        var urls = new Argument<string[]>("url") { Description = "The HTTP API of one or more of its nodes.", Arity = ArgumentArity.OneOrMore };
+        var back = new Option<string[]>("--back") { Description = "The addresses at which it reaches this cluster, if not at those of the members.", HelpName = "url" };
+        var token = new Option<string?>("--their-token-file") { Description = "An administrator's token of the other cluster, if it has other ones.", HelpName = "file" };
+        var authorities = new Option<string?>("--their-ca") { Description = "The CA of the other cluster, if it has another one.", HelpName = "file" };
+        var command = new Command("add", "Links this cluster and another one, in both directions. Each must have a name: 'raftctl site name'.")
+        {
+            name, urls, back, token, authorities,
+        };
+        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
+        {
+            var (called, theirs, ours) = (context.Parsed.GetRequiredValue(name), new List<Uri>(), new List<Uri>());
+            if ((Read(context.Parsed.GetRequiredValue(urls), theirs) ?? Read(context.Parsed.GetValue(back) ?? [], ours)) is { } wrong)
+            {
+                return context.Fail(ExitCodes.Usage, "usage", $"'{wrong}' is no address of a node: http://host:port");
+            }
+
+            using var other = new RaftClusterClient(
+                globals.ClientOptions(context.Parsed, terminal, [.. theirs], context.Parsed.GetValue(token), context.Parsed.GetValue(authorities)));
+            var (here, there) = (await client.Sites.ListAsync(context.Cancellation), await other.Sites.ListAsync(context.Cancellation));
+            if (Refuse(context, here, there, called, theirs[0].GetLeftPart(UriPartial.Authority)) is { } refused)
+            {
+                return refused;
+            }
+
+            // An address that is no member's is a proxy's or a gateway's, and the members' own may be out of reach.
+            var members = await MembersAsync(other, context.Cancellation);
+            await client.Sites.AddAsync(called, theirs.TrueForAll(members.Contains) ? theirs.Union(members) : theirs, context.Cancellation);
+            await other.Sites.AddAsync(here.Name!, ours.Count > 0 ? ours : await MembersAsync(client, context.Cancellation), context.Cancellation);
+            var waits = await Task.WhenAll(WaitAsync(context, client, called), WaitAsync(context, other, here.Name!));
+            await terminal.Out.WriteLineAsync($"{here.Name} and {called} are linked");
+            foreach (var why in waits.OfType<string>())
+            {
+                await terminal.Error.WriteLineAsync($"raftctl: {why}");
+            }
+
+            return ExitCodes.Ok;
+        }));
+        return command;
+    }
+
+    /// <returns>The first text that is no address; null when all are.</returns>
+    private static string? Read(string[] stated, List<Uri> urls)
+    {
+        foreach (var text in stated.SelectMany(static text => text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries).DefaultIfEmpty(text)))
+        {
+            if (!Uri.TryCreate(text, UriKind.Absolute, out var url) || url.Scheme is not ("http" or "https") || url.PathAndQuery != "/")
+            {
+                return text;
+            }
+
+            urls.Add(url);
+        }
+
+        return null;
+    }
+
+    private static int? Refuse(CommandContext context, SiteList here, SiteList there, string called, string url) =>
+        here.Name is null ? context.Fail(ExitCodes.Refused, "no-name", "this cluster has no name among sites", "Give it one first: raftctl site name eu")
+        : there.Name is null
+            ? context.Fail(ExitCodes.Refused, "no-name", $"the cluster at {url} has no name among sites", $"Give it one first: raftctl --endpoints {url} site name {called}")
+        : there.Name == here.Name
+            ? context.Fail(ExitCodes.Refused, "same-name", $"this cluster and the one at {url} are both called {here.Name}", "Each site needs a name of its own: raftctl site name NAME")
+        : there.Name != called ? context.Fail(ExitCodes.Refused, "other-name", $"the cluster at {url} is called {there.Name}, not {called}")
+        : RefuseNamesake(context, here, there) ?? RefuseNamesake(context, there, here);
+
+    private static int? RefuseNamesake(CommandContext context, SiteList one, SiteList other) =>
+        one.Items.Any(site => site.Name == other.Name && (site.Lineage ?? other.Lineage) != other.Lineage)
+            ? context.Fail(
+                ExitCodes.Refused,
+                "same-name",
+                $"{one.Name} is linked with another cluster that is called {other.Name}",
+                $"Rename the new one. If it replaces a lost one, first run at {one.Name}: raftctl site remove {other.Name}")
+            : null;
+
+    private static async Task<List<Uri>> MembersAsync(RaftClusterClient client, CancellationToken cancellation) =>
+        [.. (await client.Members.ListAsync(cancellation)).Members.Select(static member => member.Url).OfType<Uri>()];
+
+    /// <returns>Why the link still waits after some seconds; null when it works.</returns>
+    private static async Task<string?> WaitAsync(CommandContext context, RaftClusterClient client, string site)
+    {
+        for (var look = 0; ; look++)
+        {
+            var sites = await client.Sites.ListAsync(context.Cancellation);
+            var why = sites.Items.FirstOrDefault(other => other.Name == site)?.Waits;
+            if (why is null || look == Looks)
+            {
+                return why is null ? null : $"{sites.Name} gets nothing from {site} yet: {why}";
+            }
+
+            await Task.Delay(_look, context.Terminal.Time, context.Cancellation);
+        }
+    }
+}

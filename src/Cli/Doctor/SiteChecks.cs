@@ -1,0 +1,75 @@
+using RaftCluster.Client;
+
+namespace RaftCluster.Cli;
+
+/// <summary>Looks at the links to other sites.</summary>
+internal static class SiteChecks
+{
+    private const string Check = "sites";
+    private const long MostLagMs = 60_000;
+    private const long MostClockOffsetMs = 1_000;
+
+    /// <summary>Asks the leader. Without one, or in a version without sites, there is nothing to add to the other findings.</summary>
+    internal static async Task<IEnumerable<Finding>> AskAsync(RaftClusterClient client, TimeSpan timeLimit, CancellationToken cancellation)
+    {
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        limit.CancelAfter(timeLimit);
+        try
+        {
+            return Of(await client.Sites.ListAsync(limit.Token));
+        }
+        catch (Exception failed) when (failed is RaftClusterException or OperationCanceledException && !cancellation.IsCancellationRequested)
+        {
+            return [];
+        }
+    }
+
+    internal static IEnumerable<Finding> Of(SiteList sites)
+    {
+        var findings = sites.Items.SelectMany(site => Of(site, sites).DefaultIfEmpty(new Finding(Severity.Good, Check, null, $"the link to {site.Name} works"))).ToList();
+        findings.AddRange(sites.Unlinked.Select(static name => Warning(
+            $"tables are shared with {name}, which is not linked, so their tombstones are kept",
+            $"Link it with 'raftctl site add {name} URL'. If it is lost for good: raftctl site remove {name} --lost")));
+        if (sites.Conflicts > 0)
+        {
+            findings.Add(new Finding(Severity.Note, "conflicts", null, $"rows with several versions: {sites.Conflicts}", "raftctl conflict list TABLE --open"));
+        }
+
+        return findings;
+    }
+
+    private static IEnumerable<Finding> Of(SiteInfo site, SiteList sites)
+    {
+        if (site.Waits is { } why)
+        {
+            yield return site.Reason == "starting"
+                ? new Finding(Severity.Note, Check, null, $"the link to {site.Name} starts")
+                : Warning($"the link to {site.Name} waits: {why}", "Both sites go on by themselves. See docs/runbooks/RaftClusterSiteLinkWaits.md");
+        }
+        else if (site.LagMs > MostLagMs)
+        {
+            yield return Warning($"writes of {site.Name} arrive {Time(site.LagMs)} late", "See with 'raftctl site list' whether the link catches up.");
+        }
+
+        if (site.BacklogMs > sites.BacklogLimitMs / 2)
+        {
+            yield return Warning(
+                $"{site.Name} has not confirmed the last {Time(site.BacklogMs)}, and history is kept for it for {Time(sites.BacklogLimitMs)}",
+                $"Run 'raftctl site list' at {site.Name}. Past the limit it has to compare all shared tables.");
+        }
+
+        if (site.ClockOffsetMs is { } offset && Math.Abs(offset) > MostClockOffsetMs)
+        {
+            yield return Warning($"the clock of {site.Name} is {Time(Math.Abs(offset))} {(offset > 0 ? "ahead" : "behind")}", "Set the clocks: they decide conflicts.");
+        }
+
+        if (site.Version is { } version && version != sites.Version)
+        {
+            yield return new Finding(Severity.Note, Check, null, $"{site.Name} runs version {version}, and this site {sites.Version}");
+        }
+    }
+
+    private static Finding Warning(string what, string advice) => new(Severity.Warning, Check, null, what, advice);
+
+    private static string Time(long milliseconds) => Durations.Short(TimeSpan.FromMilliseconds(milliseconds));
+}

@@ -1,0 +1,31 @@
+namespace RaftCluster.Node.Sites;
+
+/// <summary>How a link is. Its moments are of the node's steady clock.</summary>
+/// <param name="Fault">Why it waits; null when it does not.</param>
+/// <param name="Whole">The last moment of which all that the site had is here, or when the link began.</param>
+internal sealed record LinkState(LinkFault? Fault, long Whole)
+{
+    /// <summary>When the site answered last; null for never.</summary>
+    public long? Heard { get; init; }
+
+    /// <summary>The version of its program; null before it answered.</summary>
+    public string? Version { get; init; }
+
+    /// <summary>How far its clock is ahead of this cluster's; null before it answered.</summary>
+    public TimeSpan? ClockOffset { get; init; }
+
+    /// <summary>How many of its revisions were not looked at yet.</summary>
+    public long Behind { get; init; }
+
+    /// <summary>The table that is being copied; null for none.</summary>
+    public string? Copying { get; init; }
+
+    /// <summary>The revision of this cluster up to which the site has the changes; null before it answered.</summary>
+    public long? Confirmed { get; init; }
+
+    /// <summary>The site's last state of which everything is here, with the tables that are followed; null for none.</summary>
+    public PageHead? Settled { get; init; }
+
+    /// <summary>For how long something of the site may have been missing here.</summary>
+    public TimeSpan Lag(TimeProvider time) => Fault is null && Behind == 0 && Copying is null ? TimeSpan.Zero : time.GetElapsedTime(Whole);
+}

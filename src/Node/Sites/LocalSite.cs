@@ -1,0 +1,84 @@
+using System.Collections.Immutable;
+using System.Text;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Sites;
+
+/// <summary>This cluster, as the links to other sites read and write it.</summary>
+/// <param name="Consensus">Proposes what came.</param>
+/// <param name="Store">The rows.</param>
+/// <param name="Definitions">Finds tables.</param>
+/// <param name="Time">The node's clock.</param>
+/// <param name="RefuseRoom">Says why the disks have no room for a transaction; null when they have.</param>
+internal sealed record LocalSite(IConsensus Consensus, IStateMachine Store, Definitions Definitions, TimeProvider Time, Func<byte[], string?> RefuseRoom)
+{
+    /// <summary>The most bytes of changes in one entry.</summary>
+    private const int LongestPart = 4 << 20;
+
+    private static readonly TimeSpan _proposal = TimeSpan.FromSeconds(60);
+
+    /// <summary>The cluster's clock, in microseconds since 1970.</summary>
+    public long Now => SharedChanges.Now(Consensus.Clock);
+
+    /// <summary>Removes the parts that a link had staged.</summary>
+    public static Operation DropStaged(string site) => new Operation.DeleteRange(SystemTables.Staged, StagedBy(site), KeyRange.Prefix(StagedBy(site)).End);
+
+    /// <summary>
+    /// Applies changes of a site, and writes its row with them: both or neither, and only if the row is as it was read. So no change is skipped or
+    /// applied out of its order, whatever crashes and whoever leads.
+    /// </summary>
+    /// <param name="site">The site's row as it is to be, with the revision at which it was read.</param>
+    /// <param name="changes">The changes, of any length.</param>
+    /// <param name="tables">The definitions that they were checked against.</param>
+    /// <param name="stop">Gives up.</param>
+    /// <returns>The row with its new revision.</returns>
+    public async Task<SiteRow> ApplyAsync(SiteRow site, ReadOnlyMemory<byte> changes, IEnumerable<Table> tables, CancellationToken stop)
+    {
+        var staged = changes.Length > LongestPart ? StagedBy(site.Name) : [];
+        for (var part = 0; changes.Length > LongestPart; part++, changes = changes[LongestPart..])
+        {
+            // Each part writes the site's row as it is, so parts of two attempts can't mix.
+            ImmutableArray<Operation> stage =
+            [
+                new Operation.Put(SystemTables.Staged, (byte[])[.. staged, (byte)(part >> 7), (byte)(part & 127)], changes[..LongestPart], null),
+                new Operation.Rewrite(SystemTables.Sites, Encoding.UTF8.GetBytes(site.Name), null, null),
+            ];
+            site = site with { Revision = await ProposeAsync(new Transaction([], [site.Unchanged()], part == 0 ? stage.Insert(0, DropStaged(site.Name)) : stage, []), stop) };
+        }
+
+        var merge = new Transaction(
+            [.. tables.Take(Transaction.MaximumRequirements).Select(static table => table.Requirement!.Value)],
+            [site.Unchanged()],
+            [new Operation.MergeChanges(site.Id, changes, staged), site.ToPut()],
+            []);
+        return site with { Revision = await ProposeAsync(merge, stop) };
+    }
+
+    /// <summary>Writes a transaction, in the entry format that only nodes with shared tables apply.</summary>
+    /// <returns>The revision afterwards.</returns>
+    /// <exception cref="LinkFault">It was not written, or may not have been.</exception>
+    public async Task<long> ProposeAsync(Transaction transaction, CancellationToken stop)
+    {
+        var encoded = EntryCodec.EncodeTransactionOf(EntryFormats.OfLeaderless, transaction);
+        // Positions and names take no room to speak of, and a confirmation lets history go.
+        if (transaction.Then.Any(static one => one is Operation.MergeChanges { Changes.IsEmpty: false } or { Table: SystemTables.Staged }) && RefuseRoom(encoded) is { } full)
+        {
+            throw new LinkFault(LinkReason.Here, full);
+        }
+
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        limit.CancelAfter(_proposal);
+        return await Consensus.ProposeAsync(encoded, Durability.Quorum, limit.Token) switch
+        {
+            Proposal.Done { Outcome: Outcome.Transacted { Succeeded: true } done } => done.Revision,
+            Proposal.Done => throw new LinkFault(LinkReason.Starting, "the site or a table was changed here meanwhile"),
+            Proposal.TooNew => throw new LinkFault(LinkReason.Version, "not all nodes here run a version with shared tables: 'raftctl status' shows them"),
+            Proposal.Overloaded => throw new LinkFault(LinkReason.Here, "too many writes wait in this cluster"),
+            _ => throw new LinkFault(LinkReason.Here, "this cluster commits no writes now"),
+        };
+    }
+
+    private static byte[] StagedBy(string site) => Encoding.UTF8.GetBytes($"{site}/");
+}

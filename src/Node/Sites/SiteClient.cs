@@ -1,0 +1,99 @@
+using System.Net;
+using System.Net.Http.Headers;
+using System.Text.Json;
+using RaftCluster.Node.Configuration;
+
+namespace RaftCluster.Node.Sites;
+
+/// <summary>Sends requests to other sites, with the tokens and certificates that they want.</summary>
+/// <param name="options">The node's options.</param>
+internal sealed class SiteClient(NodeOptions options) : IDisposable
+{
+    /// <summary>How long a site holds a request while it has nothing to tell.</summary>
+    public static readonly TimeSpan Poll = TimeSpan.FromSeconds(2);
+
+    private const int LongestRefusal = 64 << 10;
+
+    private readonly SiteTokens _tokens = new(options.SiteTokens);
+    private readonly HttpClient _http = new(new SocketsHttpHandler
+    {
+        UseProxy = false,
+        AllowAutoRedirect = false,
+        ConnectTimeout = TimeSpan.FromSeconds(3),
+        // Names are resolved anew, and certificates checked anew.
+        PooledConnectionLifetime = TimeSpan.FromMinutes(5),
+        SslOptions =
+        {
+            RemoteCertificateValidationCallback = new SiteTrust(options.SiteAuthorities, options.Tls?.Authorities).Accept,
+            LocalCertificateSelectionCallback = options.Security.Certificates?.ToItself().LocalCertificateSelectionCallback,
+        },
+    })
+    { Timeout = Timeout.InfiniteTimeSpan };
+
+    /// <summary>Sends a request.</summary>
+    /// <exception cref="LinkFault">The token can't be read.</exception>
+    public Task<HttpResponseMessage> SendAsync(string site, HttpRequestMessage request, HttpCompletionOption until, CancellationToken stop)
+    {
+        if (_tokens.Find(site) is { } token)
+        {
+            request.Headers.Authorization = new AuthenticationHeaderValue("Bearer", token);
+        }
+
+        return _http.SendAsync(request, until, stop);
+    }
+
+    /// <summary>Asks a site for a page of its changes.</summary>
+    /// <param name="own">This cluster.</param>
+    /// <param name="site">The site's name.</param>
+    /// <param name="url">One of its nodes.</param>
+    /// <param name="query">The page.</param>
+    /// <param name="silence">How long nothing may come. The whole answer has no limit: a long transaction on a slow link takes its time.</param>
+    /// <param name="stop">Gives up.</param>
+    public async Task<SitePage> AskAsync(OwnSite own, string site, Uri url, string query, TimeSpan silence, CancellationToken stop)
+    {
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        limit.CancelAfter(silence);
+        using var request = new HttpRequestMessage(
+            HttpMethod.Get, new Uri(url, $"/v1/sites/{own.Name}/changes?id={SiteIds.Text(own.Id)}&lineage={SiteIds.Text(own.Lineage)}&{query}"));
+        using var answer = await SendAsync(site, request, HttpCompletionOption.ResponseHeadersRead, limit.Token);
+        if (answer.Content.Headers.ContentType?.MediaType != SitePage.ContentType)
+        {
+            await answer.Content.LoadIntoBufferAsync(LongestRefusal, limit.Token);
+            throw Refusal(own.Name, site, answer, await answer.Content.ReadAsByteArrayAsync(limit.Token));
+        }
+
+        await using var body = await answer.Content.ReadAsStreamAsync(limit.Token);
+        var page = new System.Buffers.ArrayBufferWriter<byte>((int)Math.Min(answer.Content.Headers.ContentLength ?? 0, 16 << 20) + 1);
+        while (await body.ReadAsync(page.GetMemory(), limit.Token) is > 0 and var read)
+        {
+            page.Advance(read);
+            limit.CancelAfter(silence);
+        }
+
+        return SitePage.Read(page.WrittenMemory);
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _http.Dispose();
+
+    private static LinkFault Refusal(string own, string site, HttpResponseMessage answer, byte[] body)
+    {
+        if (answer.Content.Headers.ContentType?.MediaType != "application/problem+json")
+        {
+            return new LinkFault(LinkReason.Unreachable, $"its address answers {(int)answer.StatusCode} {answer.ReasonPhrase}, and not as a node does");
+        }
+
+        using var problem = JsonDocument.Parse(body);
+        var detail = problem.RootElement.GetProperty("detail").GetString();
+        return (answer.StatusCode, problem.RootElement.GetProperty("code").GetString()) switch
+        {
+            (_, "no-such-resource") => new(LinkReason.Version, "it runs a version without shared tables: upgrade it"),
+            (_, "unauthenticated" or "forbidden") => new(
+                LinkReason.Refused,
+                $"it refuses: {detail}. Run 'raftctl token create {own} --role site' there, and put the line '{site} TOKEN' into the file of --site-tokens here"),
+            (HttpStatusCode.Conflict, _) => new(LinkReason.OtherSite, $"it refuses: {detail}"),
+            ( >= HttpStatusCode.InternalServerError, _) => new(LinkReason.Unreachable, $"it can't answer now: {detail}"),
+            _ => new(LinkReason.Refused, $"it refuses: {detail}"),
+        };
+    }
+}

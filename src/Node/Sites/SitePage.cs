@@ -1,0 +1,66 @@
+using System.Buffers.Binary;
+using System.Collections.Immutable;
+using System.Text.Json;
+using RaftCluster.StateMachine.Sites;
+
+namespace RaftCluster.Node.Sites;
+
+/// <summary>
+/// A site's answer to another one that asks for its changes.
+/// <code>
+/// page = format:u8 (1), head length:u32 (little-endian), head as JSON, changes (to the end)
+/// </code>
+/// </summary>
+/// <param name="Head">The state of the site that answers.</param>
+/// <param name="Changes">A list of <see cref="SiteChange"/>.</param>
+internal sealed record SitePage(PageHead Head, ReadOnlyMemory<byte> Changes)
+{
+    public const string ContentType = "application/vnd.raftcluster.site-changes";
+
+    private const byte Format = 1;
+    private const int Prefix = 1 + 4;
+
+    public byte[] ToArray()
+    {
+        var head = JsonSerializer.SerializeToUtf8Bytes(Head, SiteJson.Default.PageHead);
+        byte[] page = [Format, 0, 0, 0, 0, .. head, .. Changes.Span];
+        BinaryPrimitives.WriteInt32LittleEndian(page.AsSpan(1), head.Length);
+        return page;
+    }
+
+    /// <exception cref="LinkFault">It is none, or of a newer version.</exception>
+    /// <exception cref="JsonException">Its head can't be read.</exception>
+    public static SitePage Read(ReadOnlyMemory<byte> page)
+    {
+        if (page.Span is [> Format and var format, ..])
+        {
+            throw new LinkFault(LinkReason.Version, $"it sends changes in format {format}, and this version reads format {Format}: upgrade this site");
+        }
+
+        var length = page.Length < Prefix ? -1 : BinaryPrimitives.ReadInt32LittleEndian(page.Span[1..]);
+        return length >= 0 && length <= page.Length - Prefix && JsonSerializer.Deserialize(page.Span.Slice(Prefix, length), SiteJson.Default.PageHead) is { } head
+            ? new SitePage(head, page[(Prefix + length)..])
+            : throw new LinkFault(LinkReason.Malformed, "its answer is cut short");
+    }
+}
+
+/// <summary>The state of a site that answers, all of one revision.</summary>
+/// <param name="Site">Its name and ids.</param>
+/// <param name="Version">The version of its program.</param>
+/// <param name="Clock">Its clock, in microseconds since 1970.</param>
+/// <param name="Time">The time of its log: none of its later writes has an earlier stamp.</param>
+/// <param name="Revision">Its newest revision.</param>
+/// <param name="Confirmed">The revision of the asking site up to which it has the changes.</param>
+/// <param name="Tables">The tables that it shares with the asking site.</param>
+/// <param name="Next">The revision to ask for next; 0 when its history does not reach back to the one that was asked for.</param>
+/// <param name="Moved">Whether the revisions before that hold more than positions of links. To note those alone would never end.</param>
+/// <param name="After">The place behind which a copy goes on; null at its end.</param>
+internal sealed record PageHead(
+    OwnSite Site, string Version, long Clock, long Time, long Revision, long Confirmed, ImmutableArray<ToldTable> Tables, long Next = 0, bool Moved = false, byte[]? After = null);
+
+/// <summary>A shared table, as a site tells it.</summary>
+/// <param name="Name">Its name.</param>
+/// <param name="Definition">Its stored definition.</param>
+/// <param name="Revision">The revision of that.</param>
+/// <param name="Follows">The base origin of the asking site's table, once that is copied; otherwise 0.</param>
+internal sealed record ToldTable(string Name, string Definition, long Revision, ulong Follows);

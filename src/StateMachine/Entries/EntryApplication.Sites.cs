@@ -1,0 +1,124 @@
+using System.Buffers;
+using System.Text;
+using RaftCluster.StateMachine.Sites;
+
+namespace RaftCluster.StateMachine;
+
+/// <content>Transactions that come from other sites, and the end of a table's sharing.</content>
+internal sealed partial class EntryApplication
+{
+    /// <summary>
+    /// Applies the transactions of another site, each in a revision of its own. The operations behind the merge share the last revision.
+    /// No quota and no guard refuses any of it: the other site has acknowledged it.
+    /// </summary>
+    private Outcome MergeChanges(ref AppliedPosition position, Transaction transaction, Operation.MergeChanges merge)
+    {
+        var overlay = new Overlay(_rows, position);
+        var admission = TransactionEvaluation.Run(transaction with { Then = [], Else = [] }, overlay, _guards, [], _shared);
+        if (admission is not Outcome.Transacted { Succeeded: true })
+        {
+            return admission;
+        }
+
+        _rows.Begin(isLast: false);
+        var (before, isWhole) = (position.Revision, false);
+        foreach (var change in SiteChange.ReadAll(Gather(overlay, merge)))
+        {
+            if (change.Kind == SiteChangeKind.Commit)
+            {
+                isWhole = true;
+                continue;
+            }
+
+#if CHAOS
+            isWhole |= Mutant.Is(SiteMutants.SplitTransaction);
+#endif
+            if (isWhole)
+            {
+                Commit(ref position, overlay, isStamped: true);
+                (overlay, isWhole) = (new Overlay(_rows, position), false);
+            }
+
+            Merge(overlay, change, merge.Sender);
+        }
+
+        var rest = TransactionEvaluation.Run(Transaction.Of(transaction.Then.AsSpan()[1..]), overlay, _guards, [], _shared) as Outcome.Transacted;
+        Commit(ref position, overlay, isStamped: true);
+        return new Outcome.Transacted(position.Revision, true, [new OperationResult.Merged(position.Revision > before), .. rest?.Results ?? []]);
+    }
+
+    private void Merge(Overlay overlay, in SiteChange change, ulong sender)
+    {
+        var record = SharedRecord.Read(change.Record);
+        switch (change.Kind, _shared.Find(change.Table))
+        {
+            case (SiteChangeKind.Row, _):
+                _ = RowMerge.Run(overlay, change.Table, record, _shared, sender);
+                break;
+            case (SiteChangeKind.Lost, { } table):
+                new RowMerge(overlay, _shared, table, record.Key).KeepLost(record.Versions.Newest!);
+                break;
+            case (SiteChangeKind.Forget, { } table):
+                new RowMerge(overlay, _shared, table, record.Key).Forget(record.Versions);
+                break;
+        }
+    }
+
+    /// <summary>Puts the staged parts of a long list before its end, and removes them.</summary>
+    private static ReadOnlyMemory<byte> Gather(Overlay overlay, Operation.MergeChanges merge)
+    {
+        if (merge.Staged.IsEmpty)
+        {
+            return merge.Changes;
+        }
+
+        var whole = new ArrayBufferWriter<byte>();
+        foreach (var part in overlay.Walk(SystemTables.Staged, KeyRange.Prefix(merge.Staged)))
+        {
+            whole.Write(part.Value.Span);
+        }
+
+        _ = RemoveOneByOne(overlay, SystemTables.Staged, KeyRange.Prefix(merge.Staged));
+        whole.Write(merge.Changes.Span);
+        return whole.WrittenMemory;
+    }
+
+    /// <summary>
+    /// Ends the sharing of a table whose new definition names no sites. Versions that stood beside its rows stay readable as lost ones.
+    /// </summary>
+    /// <returns>The table's records, which would mislead a later sharing; null when none are to go.</returns>
+    private Cleared? EndSharing(in AppliedPosition position, Overlay overlay)
+    {
+        if (overlay.Changes.FirstOrDefault(static row => row.Id.Table.AsSpan().SequenceEqual("$tables"u8)) is not { } defined
+            || _shared.Find(defined.Id.Key) is not { Name: var table }
+            || SharedTable.Read(table, defined.Value.Span) is not null)
+        {
+            return null;
+        }
+
+        var keys = KeyRange.Prefix(SharedRows.KeyOf(table, []));
+        foreach (var open in overlay.Walk(SystemTables.Conflicts, keys, withValues: false).ToList())
+        {
+            if (overlay.Find(SystemTables.Versions, open.Key.Span) is { } stored && SharedRecord.Read(stored.Value) is var record)
+            {
+                overlay.Delete(SystemTables.Conflicts, open.Key.Span);
+                foreach (var version in record.Versions.Versions.Skip(1))
+                {
+                    _ = SharedRows.KeepLost(overlay, table, record.Key, version);
+                }
+            }
+        }
+
+        var size = _rows.SizeOf(SystemTables.Versions, keys, default, position.Revision);
+        return size.Rows > 0 ? new Cleared(Encoding.UTF8.GetBytes(SystemTables.Versions), keys, size) : null;
+    }
+
+    /// <summary>Removes the lost versions of a table that is dropped: a later table of its name must not show them.</summary>
+    private void DropLostVersions(Overlay overlay, string table)
+    {
+        if (_shared.Conflicts.Lost.ContainsKey(table) && !overlay.Look(SystemTables.Tables, Encoding.UTF8.GetBytes(table)).Exists)
+        {
+            _ = RemoveOneByOne(overlay, SystemTables.Conflicts, SharedRows.KeysOf(table));
+        }
+    }
+}

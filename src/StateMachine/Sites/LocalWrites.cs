@@ -1,0 +1,99 @@
+using System.Text;
+using RaftCluster.StateMachine.Versions;
+
+namespace RaftCluster.StateMachine.Sites;
+
+/// <summary>Checks and stamps what this cluster's clients write to shared tables.</summary>
+internal static class LocalWrites
+{
+    /// <summary>Finds out why a transaction can't be: another cluster alone writes a row, or a writer must choose from its versions.</summary>
+    public static (FailureKind Kind, string Why)? Refuse(Overlay rows, SharedTables shared)
+    {
+        foreach (var row in rows.Changes)
+        {
+            if (shared.Find(row.Id.Table) is not { Rule: ConflictRule.Prompt or ConflictRule.Home } table || Expired(rows, row))
+            {
+                continue;
+            }
+
+            var record = rows.Find(SystemTables.Versions, SharedRows.KeyOf(table.Name, row.Id.Key));
+            if (record?.Revision == rows.Revision)
+            {
+                // The writer said which versions it replaces.
+                continue;
+            }
+
+            if (shared.RefuseElsewhere(table, row.Id.Key) is { } elsewhere)
+            {
+                return (FailureKind.NotHome, elsewhere);
+            }
+
+            if (table.Rule == ConflictRule.Prompt && record is not null && SharedRecord.Read(record.Value).Versions.Versions.Length > 1)
+            {
+                return (FailureKind.ConflictOpen,
+                    $"row '{Encoding.UTF8.GetString(row.Id.Key)}' of {table.Name} has several versions, and a writer must choose: "
+                    + "read them with ?conflicts=true, and send their context as Raft-Resolve; nothing changed");
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>Stamps the rows of a transaction, all with one time. Each replaces all versions that this cluster has.</summary>
+    public static void StampAll(Overlay rows, SharedTables shared)
+    {
+        List<(SharedTable Table, OverlayRow Row, byte[] Place, RowVersions Before)>? written = null;
+        var time = rows.Time;
+        foreach (var row in rows.Changes)
+        {
+            if (shared.Find(row.Id.Table) is not { } table)
+            {
+                continue;
+            }
+
+            var place = SharedRows.KeyOf(table.Name, row.Id.Key);
+            var record = rows.Find(SystemTables.Versions, place);
+            if (record?.Revision == rows.Revision)
+            {
+                // A merge wrote it, with its stamps.
+                continue;
+            }
+
+            var before = record is not null ? SharedRecord.Read(record.Value).Versions
+                : row.Before.Exists ? SharedRows.Of(row.Id.Key, null, rows.ValueBefore(row), table.BaseOrigin).Versions
+                : RowVersions.Of(table.Forgotten(rows), []);
+            (written ??= []).Add((table, row, place, before));
+            time = Math.Max(time, SharedRows.LatestIn(before.Seen) + 1);
+        }
+
+#if CHAOS
+        time = Mutant.Is(SiteMutants.TimeWithoutStep) ? rows.Time : time;
+#endif
+        for (var at = 0; at < written?.Count; at++)
+        {
+            var (table, row, place, before) = written[at];
+            SharedRows.Store(rows, place, new SharedRecord(row.Id.Key, Write(table, row, before, Stamp.At(time, shared.Origin))), before);
+        }
+    }
+
+    private static RowVersions Write(SharedTable table, OverlayRow row, RowVersions before, Stamp stamp)
+    {
+        if (table.Columns is not { } columns)
+        {
+            var seen = before.Seen;
+#if CHAOS
+            seen = Mutant.Is(SiteMutants.ClaimSeenAll) ? Seen.Of(seen.Origins.Select(one => (one.Origin, stamp.Time - 1))) : seen;
+#endif
+            return RowVersions.Of(seen, [new RowVersion(stamp, IsDelete: !row.Held.Exists, default)]);
+        }
+
+        var merged = RowVersions.Of(SharedRows.InColumns(before, columns).Write(stamp, row.Held.Exists ? row.Value : (ReadOnlyMemory<byte>?)null, default, columns));
+        // All sites have the row with the same bytes.
+        row.Value = merged.Newest!.Content;
+        return merged;
+    }
+
+    /// <summary>Whether a row went with its lease, which no writer is asked about.</summary>
+    private static bool Expired(Overlay rows, OverlayRow row) =>
+        !row.Held.Exists && row.Before.Lease > 0 && !rows.Look(SystemTables.Leases, Leases.LeaseRecord.KeyOf(row.Before.Lease)).Exists;
+}

@@ -1,0 +1,83 @@
+using System.Globalization;
+using System.Text.Json;
+using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Versions;
+using RaftCluster.StateMachine.Versions.Merging;
+
+namespace RaftCluster.StateMachine.Sites;
+
+/// <summary>The part of a shared table's definition that applying entries needs.</summary>
+/// <param name="name">The table's name.</param>
+internal sealed class SharedTable(string name)
+{
+    private Seen? _forgotten;
+
+    public string Name => name;
+
+    public ConflictRule Rule { get; private init; }
+
+    /// <summary>The rules of its columns; null unless they are merged.</summary>
+    public IReadOnlyDictionary<string, ColumnRule>? Columns { get; private init; }
+
+    /// <summary>The sites that write its rows; null when all do.</summary>
+    public RowHomes? Homes { get; private init; }
+
+    /// <summary>The origin of rows that are older than the sharing.</summary>
+    public ulong BaseOrigin { get; private init; }
+
+    /// <summary>Reads a stored definition; null when it is empty, or of a table that is not shared.</summary>
+    public static SharedTable? Read(string name, ReadOnlySpan<byte> definition)
+    {
+        if (definition.IsEmpty)
+        {
+            return null;
+        }
+
+        var reader = new Utf8JsonReader(definition);
+        using var json = JsonDocument.ParseValue(ref reader);
+        var root = json.RootElement;
+        if (root.ValueKind != JsonValueKind.Object || !root.TryGetProperty("sites", out _))
+        {
+            return null;
+        }
+
+        _ = ConflictRules.TryParse(root.TryGetProperty("conflicts", out var stated) ? stated.GetString() : null, out var rule);
+        return new SharedTable(name)
+        {
+            Rule = rule,
+            Columns = rule == ConflictRule.Merge ? ColumnsIn(root) : null,
+            Homes = RowHomes.Read(root),
+            BaseOrigin = root.TryGetProperty("sharing", out var sharing)
+                ? ulong.Parse(sharing.GetProperty("base").GetString()!, NumberStyles.AllowHexSpecifier, NumberFormatInfo.InvariantInfo)
+                : 0,
+        };
+    }
+
+    /// <summary>All that the forgotten tombstones had seen. This one vector stands for them, in every row without a record.</summary>
+    public Seen Forgotten(Overlay rows) =>
+        _forgotten ??= CopyRecord.Read(rows.Find(SystemTables.Versions, SharedRows.KeyOf(name, []))?.Value ?? default).Seen;
+
+    /// <summary>Adds a tombstone to <see cref="Forgotten"/>, in a transaction that can't fail any more.</summary>
+    public void Forget(Overlay rows, Seen seen)
+    {
+        _forgotten = Forgotten(rows).With(seen);
+        rows.Put(SystemTables.Versions, SharedRows.KeyOf(name, []), null, CopyRecord.Encode(RowVersions.Of(_forgotten, [])));
+    }
+
+    private static Dictionary<string, ColumnRule> ColumnsIn(JsonElement definition)
+    {
+        var rules = new Dictionary<string, ColumnRule>(StringComparer.Ordinal);
+        foreach (var column in definition.TryGetProperty("columns", out var columns) ? columns.EnumerateArray() : default)
+        {
+            if (column.TryGetProperty("merge", out var merge) && ColumnRules.TryParse(merge.GetString(), out var rule))
+            {
+#if CHAOS
+                rule = rule == ColumnRule.Sum && Mutant.Is(SiteMutants.SumAsValue) ? ColumnRule.Newest : rule;
+#endif
+                rules[column.GetProperty("name").GetString()!] = rule;
+            }
+        }
+
+        return rules;
+    }
+}

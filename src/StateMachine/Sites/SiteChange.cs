@@ -1,0 +1,79 @@
+using System.Buffers;
+using System.Text;
+
+namespace RaftCluster.StateMachine.Sites;
+
+/// <summary>The kinds of <see cref="SiteChange"/>, as they are numbered between sites and in entries.</summary>
+public enum SiteChangeKind : byte
+{
+    /// <summary>The changes before it are one transaction, and get one revision.</summary>
+    Commit = 0,
+
+    /// <summary>The record has all versions of a row.</summary>
+    Row = 1,
+
+    /// <summary>The record has one version that lost.</summary>
+    Lost = 2,
+
+    /// <summary>The record is a tombstone that all sites have. A cluster's own leader says so, never another site.</summary>
+    Forget = 3,
+}
+
+/// <summary>
+/// One item of what a site tells another. All numbers are little-endian.
+/// <code>
+/// change = kind:u8, table length:u8, table, record length:u32, record
+/// </code>
+/// </summary>
+/// <param name="Kind">Its kind.</param>
+/// <param name="Table">The table; empty in a commit.</param>
+/// <param name="Record">A <see cref="SharedRecord"/>; empty in a commit.</param>
+public readonly record struct SiteChange(SiteChangeKind Kind, string Table, ReadOnlyMemory<byte> Record)
+{
+    /// <summary>Ends a transaction.</summary>
+    public static SiteChange Commit { get; } = new(SiteChangeKind.Commit, "", default);
+
+    /// <summary>Appends it to a list.</summary>
+    public void WriteTo(IBufferWriter<byte> list)
+    {
+        Span<byte> table = stackalloc byte[FieldLimits.MaximumTableLength];
+        table = table[..Encoding.UTF8.GetBytes(Table, table)];
+        var length = 1 + 1 + table.Length + 4 + Record.Length;
+        var target = list.GetSpan(length);
+        (target[0], target[1]) = ((byte)Kind, (byte)table.Length);
+        table.CopyTo(target[2..]);
+        var writer = new SpanWriter(target[(2 + table.Length)..length]);
+        writer.U32((uint)Record.Length);
+        writer.Bytes(Record.Span);
+        list.Advance(length);
+    }
+
+    /// <summary>Reads a list. The records are slices of it.</summary>
+    /// <exception cref="InvariantException">It is none.</exception>
+    public static IEnumerable<SiteChange> ReadAll(ReadOnlyMemory<byte> list)
+    {
+        var table = "";
+        while (!list.IsEmpty)
+        {
+            yield return Read(ref list, ref table);
+        }
+    }
+
+    private static SiteChange Read(ref ReadOnlyMemory<byte> list, ref string table)
+    {
+        var reader = new SpanReader(list.Span, "change of a site");
+        var kind = (SiteChangeKind)reader.U8("kind");
+        reader.Require(kind <= SiteChangeKind.Forget, "kind is unknown");
+        var name = reader.Slice(reader.U8("table length"), "table");
+        var length = reader.Slice(reader.U32("record length"), "record").Length;
+        var record = list.Slice(reader.Offset - length, length);
+        list = list[reader.Offset..];
+        if (kind == SiteChangeKind.Commit)
+        {
+            return Commit;
+        }
+
+        table = Ascii.Equals(name, table) ? table : Encoding.UTF8.GetString(name);
+        return new SiteChange(kind, table, record);
+    }
+}

@@ -1,0 +1,79 @@
+using Microsoft.Extensions.Logging.Abstractions;
+using RaftCluster.Cli;
+using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Security;
+using RaftCluster.Node.Sites;
+using RaftCluster.Tests.Node.Http;
+
+namespace RaftCluster.Tests.Node.Sites;
+
+/// <summary>Links between sites that each have tokens and a CA of their own.</summary>
+public sealed class SiteSecurityTests : IDisposable
+{
+    private const string Secret = "an-administrators-token-of-the-file";
+    private const string Admin = $"Authorization: Bearer {Secret}";
+
+    private readonly string _folder = Directory.CreateTempSubdirectory("raft-sites-").FullName;
+
+    public void Dispose() => Directory.Delete(_folder, recursive: true);
+
+    [Fact]
+    public async Task Link_needs_the_other_ca_and_a_token_which_opens_shared_tables_alone()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await eu.WriteAsync("PUT", "/v1/tables/t", """{"sites":["eu","us"],"conflicts":"home","home":{"":"eu"}}""", Admin);
+        await eu.WriteAsync("PUT", "/v1/tables/other", """{"sites":["eu","asia"]}""", Admin);
+        await eu.WriteAsync("PUT", "/v1/sites/us", $$"""{"urls":["{{us.Http.BaseAddress}}"]}""", Admin);
+        await us.WriteAsync("PUT", "/v1/sites/eu", $$"""{"urls":["{{eu.Http.BaseAddress}}"]}""", Admin);
+        await us.WaitsAsync("tls", "--site-ca", Admin);
+
+        File.Copy(In("eu/ca.crt"), In("next"));
+        File.Move(In("next"), In("us.ca"), overwrite: true);
+        await us.WaitsAsync("refused", "raftctl token create us --role site", Admin);
+        await GiveAsync(eu, "web", """{"role":"write","on":["other"]}""");
+        await us.WaitsAsync("refused", "the token 'web'", Admin);
+        var token = await GiveAsync(eu, "us", """{"role":"site"}""");
+        await TestSites.UntilAsync(async () => (await us.SendAsync("PUT", "/v1/tables/t/rows/1", "{}", Admin)).Status is 200 or 201);
+
+        foreach (var path in (string[])["kv/a", "tables/other/rows/1", "tables/$tokens/rows", "sites/asia/changes", "changes?table=t", "snapshot"])
+        {
+            Assert.Equal(403, (await eu.GetAsync($"/v1/{path}", $"Authorization: Bearer {token}")).Status);
+        }
+
+        Assert.Equal(404, (await eu.GetAsync("/v1/sites/us/changes?copy=other", $"Authorization: Bearer {token}")).Status);
+    }
+
+    [Theory]
+    [InlineData("us eu.secret")]
+    [InlineData("\uFEFFus\teu.secret \r\nasia eu.other\r\n")]
+    [InlineData("# tokens\nus old\nus = \"eu.secret\" # renewed\n")]
+    public void Token_file_is_read_as_people_write_it(string text)
+    {
+        File.WriteAllText(In("tokens"), text);
+        Assert.Equal("eu.secret", new SiteTokens(In("tokens")).Find("us"));
+    }
+
+    private async Task<string> GiveAsync(TestNode eu, string name, string terms)
+    {
+        var token = (await eu.SendAsync("PUT", $"/v1/tokens/{name}", terms, Admin)).Json.GetProperty("token").GetString()!;
+        await File.WriteAllTextAsync(In("next"), $"eu {token}\n");
+        File.Move(In("next"), In("us.tokens"), overwrite: true);
+        return token;
+    }
+
+    private Task<TestNode> StartAsync(string site)
+    {
+        CertificateFiles.MakeAuthority(In(site), TimeSpan.FromDays(30), DateTimeOffset.UtcNow);
+        CertificateFiles.MakeNode(In(site), "n1", ["127.0.0.1"], TimeSpan.FromDays(1), DateTimeOffset.UtcNow);
+        File.WriteAllText(In($"{site}.admin"), Secret);
+        File.WriteAllText(In($"{site}.tokens"), "");
+        File.Copy(In($"{site}/ca.crt"), In($"{site}.ca"));
+        var security = new NodeSecurity(
+            NodeCertificates.Open(new TlsOptions(In($"{site}/n1.crt"), In($"{site}/n1.key"), In($"{site}/ca.crt")), TimeProvider.System, NullLogger.Instance),
+            AdminTokens.Open(In($"{site}.admin"), TimeProvider.System, NullLogger.Instance));
+        return TestSites.StartAsync(site, options => options with { Security = security, SiteTokens = In($"{site}.tokens"), SiteAuthorities = In($"{site}.ca") });
+    }
+
+    private string In(string name) => Path.Combine(_folder, name);
+}
