@@ -1,5 +1,6 @@
 using System.Reflection;
 using System.Text.RegularExpressions;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Http;
 
 namespace RaftCluster.Tests.Documentation;

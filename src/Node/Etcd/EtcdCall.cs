@@ -1,7 +1,6 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Etcd.Access;
 using RaftCluster.Node.Etcd.Wire;
-using RaftCluster.Node.Http;
-using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 

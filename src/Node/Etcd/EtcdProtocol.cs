@@ -1,3 +1,4 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Etcd.Wire;
 using RaftCluster.Node.Http;
 

@@ -1,4 +1,5 @@
 using System.Text;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Etcd.Access;
 using RaftCluster.Node.Etcd.Upkeep;
 using RaftCluster.Node.Etcd.Wire;

@@ -1,8 +1,8 @@
 using System.Net.Sockets;
 using Google.Protobuf;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Etcd.Wire;
-using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Rpc;
 
 namespace RaftCluster.Node.Etcd;

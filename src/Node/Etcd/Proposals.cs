@@ -1,6 +1,6 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Etcd.Wire;
-using RaftCluster.Node.Http;
 using RaftCluster.Node.Retention;
 using RaftCluster.Node.Rpc;
 using RaftCluster.StateMachine;

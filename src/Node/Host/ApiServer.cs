@@ -1,3 +1,4 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Auditing;
 using RaftCluster.Node.Backups;
 using RaftCluster.Node.Changes;
@@ -90,7 +91,7 @@ public sealed class ApiServer : IAsyncDisposable
         var health = new Health(consensus, store, checkWritable, time) { Ending = ending.Token };
         var feeds = new ChangeHub(consensus, store, FeedLimits.Of(options), time, history.CursorMark);
         var reads = new LongReads();
-        var api = new Api
+        var api = new Http.Api
         {
             Options = options,
             History = history,
@@ -169,7 +170,7 @@ public sealed class ApiServer : IAsyncDisposable
         _ending.Dispose();
     }
 
-    private static void Measure(Api api, NodeConnections connections)
+    private static void Measure(Http.Api api, NodeConnections connections)
     {
         var (metrics, options) = (api.Diagnosis.Metrics, api.Options);
         metrics.Add(

@@ -1,4 +1,5 @@
 using System.Globalization;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consistency;
 

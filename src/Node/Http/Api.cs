@@ -1,39 +1,11 @@
-using RaftCluster.Node.Auditing;
-using RaftCluster.Node.Backups;
-using RaftCluster.Node.Changes;
-using RaftCluster.Node.Configuration;
-using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consistency;
-using RaftCluster.Node.Diagnosis;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Http.Access;
-using RaftCluster.Node.Leaderless;
-using RaftCluster.Node.Leases;
-using RaftCluster.Node.Sites;
-using RaftCluster.Node.Space;
-using RaftCluster.Node.Supervision;
-using RaftCluster.Node.Tables;
-using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>What the handlers stand on.</summary>
-internal sealed class Api
+/// <summary>The parts of a node, with those that only HTTP needs.</summary>
+internal sealed class Api : NodeServices
 {
-    public required NodeOptions Options { get; init; }
-
-    public required History History { get; init; }
-
-    public required IConsensus Consensus { get; init; }
-
-    public required IStateMachine Store { get; init; }
-
-    public required Freshness Freshness { get; init; }
-
-    /// <summary>Where reads go on that take long.</summary>
-    public required LongReads LongReads { get; init; }
-
-    public required ReadGate Gate { get; init; }
-
     public required AnswerHeaders Headers { get; init; }
 
     public required Forwarder Forwarder { get; init; }
@@ -41,48 +13,9 @@ internal sealed class Api
     /// <summary>What all members say of themselves.</summary>
     public ClusterSurvey Survey { get; } = new();
 
-    public required Health Health { get; init; }
-
-    public required ChangeHub Feeds { get; init; }
-
-    public required LeaseKeeper Leases { get; init; }
-
-    public required BackupSource Backups { get; init; }
-
-    public required LockQueue LockQueue { get; init; }
-
-    /// <summary>Takes those out of the queues who give up waiting.</summary>
-    public required LockExits LockExits { get; init; }
-
-    public required LockVisits LockVisits { get; init; }
-
-    public required Definitions Definitions { get; init; }
-
-    /// <summary>The room on this node's disk; null when it is not watched.</summary>
-    public NodeSpace? Space { get; init; }
-
-    /// <summary>Where what administrators ask for is written; null for nowhere.</summary>
-    public AuditLog? Audit { get; init; }
-
-    /// <summary>Tells who asks; null when nobody needs a token.</summary>
-    public Authenticator? Gatekeeper { get; init; }
-
     /// <summary>Keeps other sites' pages away; null when whoever has no token is kept away.</summary>
     public BrowserGuard? Browsers { get; init; }
 
-    /// <summary>Serves tables without a leader; null where there can be none.</summary>
-    public LeaderlessNode? Leaderless { get; init; }
-
-    /// <summary>What the node measures of itself.</summary>
-    public required NodeDiagnosis Diagnosis { get; init; }
-
     /// <summary>Answers clients of etcd.</summary>
     public required IOtherProtocol Etcd { get; init; }
-
-    /// <summary>The links to other clusters; null before there are any.</summary>
-    public SiteKeeper? Sites { get; set; }
-
-    public required TimeProvider Time { get; init; }
-
-    public required ILogger Log { get; init; }
 }

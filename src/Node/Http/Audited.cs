@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Collections.Concurrent;
 using System.Net;
 using System.Text.Json;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Auditing;
 using RaftCluster.Node.Faults;
 using RaftCluster.Node.Tables;

@@ -2,17 +2,17 @@ using System.Buffers;
 using System.Globalization;
 using System.Text.Json;
 using Microsoft.AspNetCore.Http.Features;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Consistency;
-using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Rpc;
 using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http;
 
 /// <summary>One request on its way to one answer.</summary>
-internal sealed class Call(HttpContext http, Api api, RequestTarget target)
+internal sealed class Call(HttpContext http, Api api, RequestTarget target) : RequestContext
 {
     /// <summary>Null until the terms are read.</summary>
     private RequestTerms? _terms;
@@ -20,6 +20,8 @@ internal sealed class Call(HttpContext http, Api api, RequestTarget target)
     private int _keyStart = target.Path.Length;
 
     public Api Api => api;
+
+    public override NodeServices Node => api;
 
     /// <summary>The request as the server has it, for another protocol.</summary>
     public HttpContext Http => http;
@@ -35,12 +37,9 @@ internal sealed class Call(HttpContext http, Api api, RequestTarget target)
     /// <summary>The method of an etcd client, and how it ended; null for a request of the HTTP API.</summary>
     public (RpcMethod Method, StatusCode Code)? Etcd { get; set; }
 
-    /// <summary>Who asks; null when nobody needs a token, or not for this.</summary>
-    public Caller? Caller { get; set; }
-
     public HttpResponse Response => http.Response;
 
-    public CancellationToken Aborted => http.RequestAborted;
+    public override CancellationToken Aborted => http.RequestAborted;
 
     /// <summary>Ends the connection: what went out is not all.</summary>
     public void Abort()
@@ -75,9 +74,6 @@ internal sealed class Call(HttpContext http, Api api, RequestTarget target)
 
     /// <summary>Whether all that it wants changed has idempotency keys: sent again, nothing is done twice.</summary>
     public bool HasKeys { get; set; }
-
-    /// <summary>Whether it was sent on and no answer came: what it asked for may have been done.</summary>
-    public bool MayBeDone { get; set; }
 
     /// <summary>Adds a parameter to the target of a request that goes on, for what this node decided.</summary>
     public void Add(string name, string value) =>
@@ -128,7 +124,7 @@ internal sealed class Call(HttpContext http, Api api, RequestTarget target)
     /// <summary>Whether the terms were read: not when they, or the path, were refused.</summary>
     public bool HasTerms => _terms is not null;
 
-    public RequestTerms Terms => _terms ?? throw new InvalidOperationException("the terms were not read");
+    public override RequestTerms Terms => _terms ?? throw new InvalidOperationException("the terms were not read");
 
     public ref readonly QueryParameters Query => ref _query;
 
@@ -161,14 +157,8 @@ internal sealed class Call(HttpContext http, Api api, RequestTarget target)
     /// <summary>The parameters that stand for no header, when the request has an idempotency key.</summary>
     public (string Name, string Value)[] Stated { get; private set; } = [];
 
-    /// <summary>Whether the answer is that of an earlier request with the same idempotency key.</summary>
-    public bool IsReplayed { get; set; }
-
     /// <summary>What it was refused with by this node; null when it was not.</summary>
     public Problem? Refused { get; private set; }
-
-    /// <summary>Whether what the answer shows was confirmed as the newest: its staleness is then nothing.</summary>
-    public bool IsFresh { get; set; }
 
     /// <summary>Sets the headers that every answer carries.</summary>
     public void SetHeaders(int status, long revision)

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Members;

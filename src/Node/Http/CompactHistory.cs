@@ -1,7 +1,6 @@
-using System.Globalization;
 using System.Text.Json;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Configuration;
-using RaftCluster.Node.Retention;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;
@@ -10,14 +9,11 @@ namespace RaftCluster.Node.Http;
 /// <c>POST /v1/compact</c> <c>{"revision":N}</c> or <c>{"olderThan":"1h"}</c>: drops the history below a revision, or what is
 /// older by the leader's clock; never current rows. With <c>"raise":true</c> N may be a revision that has not happened yet.
 /// </summary>
-/// <param name="revision">The oldest revision that stays readable; 0 when an age says it.</param>
-/// <param name="age">How long a revision stays readable after the next one; null when a revision is named.</param>
-/// <param name="raises">Whether a revision that has not happened happens now.</param>
-internal sealed class CompactHistory(long revision, TimeSpan? age, bool raises) : Write
+internal static class CompactHistory
 {
-    private const string Member = "revision";
+    private const string Member = HistoryCompaction.Member;
+    private const string Raise = HistoryCompaction.Raise;
     private const string Age = "olderThan";
-    private const string Raise = "raise";
 
     /// <summary>Answers the request.</summary>
     public static async ValueTask AnswerAsync(Call call)
@@ -37,38 +33,8 @@ internal sealed class CompactHistory(long revision, TimeSpan? age, bool raises) 
             problem ??= Read(request!.Json, out revision, out age, out raises);
             await (problem is not null
                 ? call.RefuseAsync(problem)
-                : Writes.AnswerAsync(call, new CompactHistory(revision, age, raises), request!.Body));
+                : Writes.AnswerAsync(call, new HistoryCompaction(revision, age, raises), request!.Body));
         }
-    }
-
-    /// <inheritdoc/>
-    public override Plan Prepare(Call call)
-    {
-        if (revision > call.Api.Store.Applied.Revision && !raises)
-        {
-            return Plan.Refuse(Problem.Malformed(Member, $"revision {revision} has not happened yet; with \"{Raise}\":true it happens now"));
-        }
-
-        return Plan.Propose(EntryCodec.EncodeTransaction(Compaction.Of(age is { } old ? FloorAt(call, old) : revision, raises)));
-    }
-
-    /// <inheritdoc/>
-    public override ValueTask ShowAsync(Call call, Outcome outcome)
-    {
-        if (outcome is not Outcome.Transacted { Results: [OperationResult.Compacted compacted] })
-        {
-            throw new InvariantException($"no answer for {outcome}");
-        }
-
-        call.SetHeaders(StatusCodes.Status200OK, outcome.Revision);
-        return call.EndJsonAsync(string.Create(
-            CultureInfo.InvariantCulture, $"{{\"revision\":{outcome.Revision},\"oldestRevision\":{compacted.Floor}}}"));
-    }
-
-    private static long FloorAt(Call call, TimeSpan age)
-    {
-        using var rows = call.Api.Store.Read();
-        return Math.Max(1, Compaction.FloorOf(rows, new RetentionPolicy(age, null), call.Api.Consensus.Clock.GetUtcNow()));
     }
 
     private static Problem? Refuse(RequestTerms terms) => DeleteRange.Conditions(terms) is { } header

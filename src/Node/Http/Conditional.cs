@@ -1,24 +1,11 @@
 using System.Globalization;
+using RaftCluster.Node.Api;
 
 namespace RaftCluster.Node.Http;
 
 /// <summary>How a read of one thing with an entity tag holds to its condition.</summary>
 internal static class Conditional
 {
-    /// <summary>Checks If-Match.</summary>
-    /// <param name="terms">What the request asks.</param>
-    /// <param name="held">The revision of the thing's last change; 0 when it is not there.</param>
-    /// <param name="revision">The revision that the answer shows.</param>
-    /// <returns>The refusal; null when there is none.</returns>
-    public static Problem? Check(RequestTerms terms, long held, long revision) =>
-        terms.IfMatch is { } match && !match.IfMatch().Accepts(held)
-            ? new Problem(ProblemCode.PreconditionFailed, "If-Match does not hold", HeaderNames.IfMatch)
-            {
-                RowRevision = held,
-                Revision = revision,
-            }
-            : null;
-
     /// <summary>Sets the status and the headers of an answer that shows the thing, or says that it is unchanged (If-None-Match).</summary>
     /// <param name="call">The request.</param>
     /// <param name="held">The revision of the thing's last change.</param>

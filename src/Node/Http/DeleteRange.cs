@@ -1,5 +1,4 @@
-using System.Text;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Api;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;
@@ -13,7 +12,7 @@ internal static class DeleteRange
         var problem = TablePath.ReadForWriting(call, out var table);
         byte[]? prefix = null;
         var all = false;
-        problem ??= Keys.Read(in call.Query, "prefix", out prefix, table);
+        problem ??= call.Query.TakeBound("prefix", out prefix, table);
         problem ??= call.Query.TakeSwitch("all", out all);
         problem ??= call.Query.RefuseRest("prefix", "all");
         problem ??= (prefix, all) switch
@@ -38,30 +37,4 @@ internal static class DeleteRange
         terms.IfMatch is not null ? HeaderNames.IfMatch
         : terms.IfNoneMatch is not null ? HeaderNames.IfNoneMatch
         : null;
-
-    private sealed class RangeWrite(string table, KeyRange range) : RangeRemoval(table, range)
-    {
-        /// <summary>A table that somebody defined must be there.</summary>
-        protected override Transaction First => TableName == TableNames.KeyValue
-            ? new Transaction([], [], [], [])
-            : new Transaction(
-                [],
-                [Condition.OnNumber(SystemTables.Tables, Encoding.UTF8.GetBytes(TableName), ConditionSubject.Exists, Comparison.Equal, 1)],
-                [],
-                []);
-
-        protected override byte[] OneByOne => TableName == TableNames.KeyValue
-            ? EntryCodec.EncodeTransaction(new Command.DeleteRange(TableName, Range.Start, Range.End))
-            : base.OneByOne;
-
-        public override ValueTask ShowAsync(Call call, Outcome outcome) => outcome switch
-        {
-            Outcome.Deleted deleted => RowAnswers.DeletedAsync(call, deleted.Revision, deleted.Count),
-            Outcome.Transacted { Succeeded: false } none =>
-                call.RefuseAsync(TablePath.Absent(TableName) with { Revision = none.Revision }),
-            Outcome.Transacted { Results: [OperationResult.RangeDeleted deleted] } transacted =>
-                RowAnswers.DeletedAsync(call, transacted.Revision, deleted.Count),
-            _ => throw new InvariantException($"no answer for {outcome}"),
-        };
-    }
 }

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Microsoft.AspNetCore.Connections;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;

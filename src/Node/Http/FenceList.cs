@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Text;
+using RaftCluster.Node.Api;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Routing;

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Primitives;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Telemetry;
@@ -221,7 +222,7 @@ internal sealed class Forwarder : IDisposable
         }
         else
         {
-            TellCaller(request, Credentials.OfCertificate(call.Request, _security));
+            TellCaller(request, HttpCredentials.OfCertificate(call.Request, _security));
         }
 
         if (call.Request.Headers.Accept is { Count: > 0 } accept)

@@ -1,3 +1,5 @@
+using RaftCluster.Node.Api;
+
 namespace RaftCluster.Node.Http;
 
 /// <summary>Another protocol on the port of the HTTP API. It is offered the requests that no route takes.</summary>

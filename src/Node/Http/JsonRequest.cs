@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Microsoft.Net.Http.Headers;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http;
@@ -41,23 +42,8 @@ internal sealed record JsonRequest(byte[] Body, JsonDocument Document) : IDispos
         }
 
         return StrictJson.Check(body) is { } fault
-            ? (Refuse(fault), null)
+            ? (Refusals.OfInput(fault), null)
             : (null, new JsonRequest(body, JsonDocument.Parse(body, StrictJson.Options)));
-    }
-
-    /// <summary>The problem that a fault in a body is: the field is its place.</summary>
-    public static Problem Refuse(Fault fault)
-    {
-        var field = fault.Place.Length == 0 ? "body" : fault.Place;
-        return new Problem(
-            fault.Kind switch
-            {
-                FaultKind.TooLong => ProblemCode.TooLarge,
-                FaultKind.NotSupported => ProblemCode.NotSupported,
-                _ => ProblemCode.Malformed,
-            },
-            $"{field} {fault.Detail}",
-            field);
     }
 
     /// <inheritdoc/>

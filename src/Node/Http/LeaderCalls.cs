@@ -1,3 +1,4 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Http;

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Text.Json;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Elections;
 using RaftCluster.StateMachine;

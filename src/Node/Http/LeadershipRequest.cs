@@ -1,4 +1,5 @@
 using System.Text.Json;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Tables;
 
@@ -49,7 +50,7 @@ internal static class LeadershipRequest
 
         if (StrictJson.Check(body) is { Place.Length: > 0 } fault)
         {
-            return JsonRequest.Refuse(fault);
+            return Refusals.OfInput(fault);
         }
 
         try

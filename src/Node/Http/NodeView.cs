@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.Json;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Consensus.Transport;

@@ -1,3 +1,5 @@
+using RaftCluster.Node.Api;
+
 namespace RaftCluster.Node.Http;
 
 /// <summary><c>GET /problems/{code}</c>: what a problem's <c>type</c> points at.</summary>

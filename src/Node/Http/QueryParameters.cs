@@ -1,5 +1,6 @@
 using System.Collections.Frozen;
 using System.Text;
+using RaftCluster.Node.Api;
 
 namespace RaftCluster.Node.Http;
 
@@ -13,6 +14,9 @@ internal struct QueryParameters
     private static readonly FrozenSet<string> _ofKeys = FrozenSet.Create("prefix", "start", "end");
 
     private List<Parameter>? _parameters;
+
+    /// <summary>Whether no parameter is left to take.</summary>
+    public readonly bool IsEmpty => _parameters is not { Count: > 0 };
 
     /// <summary>Reads a query.</summary>
     /// <returns>What is wrong with it; null when nothing is.</returns>
@@ -158,4 +162,11 @@ internal struct QueryParameters
     /// <param name="Value">Its value; empty when that is no text.</param>
     /// <param name="Bytes">The value, when it is no text.</param>
     private readonly record struct Parameter(string Name, string Value, byte[]? Bytes);
+
+    /// <summary>Reads a bound or a prefix from a parameter.</summary>
+    public readonly Problem? TakeBound(string field, out byte[]? key, string? table = null)
+    {
+        key = TakeBytes(field);
+        return key is null ? null : Keys.Check(field, key, mayBeEmpty: true, table);
+    }
 }

@@ -1,6 +1,6 @@
 using System.Buffers;
 using System.Globalization;
-using RaftCluster.Node.Http.Sites;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
@@ -28,39 +28,21 @@ internal sealed class ReadRow(string table, byte[] key) : RowsRead
     {
         using (view)
         {
-            if (CheckHistory(view) is { } compacted)
+            var (problem, found, row, conflicts) = FoundRow.Read(call, this, view, table, key);
+            if (problem is not null)
             {
-                return call.RefuseAsync(compacted);
-            }
-
-            var revision = view.Position.Revision;
-            if (call.Api.Definitions.Find(view, table, In(view)) is not { } found)
-            {
-                return call.RefuseAsync(TablePath.Absent(table) with { Revision = revision });
-            }
-
-            if (found.Definition.Leaderless is not null)
-            {
-                // It was made while this request came here.
-                return Leaderless.CopiedRow.GetAsync(call, found);
-            }
-
-            var row = view.Get(table, key, In(view));
-            var conflicts = found.Definition.Sites.IsEmpty ? 0 : SharedRow.CountOthers(view, found, key, In(view));
-            if (row is null)
-            {
-                var refusal = call.RefuseAsync(new Problem(ProblemCode.Absent, "there is no row of this key") { Revision = revision });
-                SetConflicts(call, conflicts);
+                var refusal = call.RefuseAsync(problem);
+                SetConflicts(call, row is null ? conflicts : 0);
                 return refusal;
             }
 
-            SetConflicts(call, conflicts);
-            if (Conditional.Check(call.Terms, row.Revision, revision) is { } refused)
+            if (row is null)
             {
-                return call.RefuseAsync(refused);
+                return Leaderless.CopiedRow.GetAsync(call, found!);
             }
 
-            Show(call, row, found, revision);
+            SetConflicts(call, conflicts);
+            Show(call, row, found!, view.Position.Revision);
             return default;
         }
     }

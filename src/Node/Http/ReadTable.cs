@@ -1,3 +1,4 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
@@ -29,12 +30,12 @@ internal sealed class ReadTable(string table) : RowsRead
 
             var revision = view.Position.Revision;
             var found = call.Api.Definitions.FindWhole(view, table, In(view));
-            if (Conditional.Check(call.Terms, found?.Revision ?? 0, revision) is { } refused)
+            if (Refusals.OfIfMatch(call.Terms, found?.Revision ?? 0, revision) is { } refused)
             {
                 return call.RefuseAsync(refused);
             }
 
-            return found is null ? call.RefuseAsync(TablePath.Absent(table) with { Revision = revision })
+            return found is null ? call.RefuseAsync(TableChecks.Absent(table) with { Revision = revision })
                 : found.IsBuiltIn ? ShowBuiltInAsync(call, TableWriter.Item(found, SizeIn(view, table)), revision)
                 : ShowAsync(call, found, revision);
         }

@@ -1,4 +1,5 @@
 using System.Text;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 

@@ -1,5 +1,5 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Consistency;
 
 namespace RaftCluster.Node.Http;
@@ -19,15 +19,7 @@ internal static class Reads
         }
 
         // The common case needs no deadline, and no state machine of its own.
-        if (call.Terms.Consistency != ReadConsistency.Local || read.Revision is not null || call.Api.Consensus.Leadership.IsRebuilding)
-        {
-            return AnswerInTimeAsync(call, read);
-        }
-
-        var meters = call.Api.Diagnosis.Metrics.Reads;
-        meters.Passed(ReadConsistency.Local);
-        meters.Served(ReadConsistency.Local, call.Api.Freshness.Staleness);
-        return read.ShowAsync(call, call.Api.Store.Read());
+        return ReadAdmission.TryAtOnce(call, read) ? read.ShowAsync(call, call.Api.Store.Read()) : AnswerInTimeAsync(call, read);
     }
 
     private static async ValueTask AnswerInTimeAsync(Call call, RowsRead read)
@@ -38,19 +30,16 @@ internal static class Reads
         for (var tries = 0; ; tries++)
         {
             var follows = mayForward && api.Consensus.Leadership.Role != Role.Leader;
-            var passage = await OpenAsync(call, read, follows ? Shorter(deadline.Left / 2, _ownTry) : deadline.Left);
+            var passage = await ReadAdmission.OpenAsync(call, read, follows ? Shorter(deadline.Left / 2, _ownTry) : deadline.Left);
             if (passage == Passage.Open)
             {
-                var ahead = read.Revision > api.Store.Applied.Revision;
-                call.IsFresh = terms.Consistency == ReadConsistency.Linearizable;
-                api.Diagnosis.Metrics.Reads.Served(terms.Consistency, call.IsFresh ? null : api.Freshness.Staleness);
-                await (ahead ? call.RefuseAsync(NotYet(read)) : read.ShowAsync(call, api.Store.Read()));
+                await (ReadAdmission.Pass(call, read) is { } ahead ? call.RefuseAsync(ahead) : read.ShowAsync(call, api.Store.Read()));
                 return;
             }
 
             if (!mayForward || deadline.IsOver)
             {
-                await call.RefuseAsync(Refusal(passage, terms));
+                await call.RefuseAsync(ReadAdmission.Refusal(passage, terms));
                 return;
             }
 
@@ -58,62 +47,13 @@ internal static class Reads
             {
                 if (end.Problem is not null)
                 {
-                    await call.RefuseAsync(passage == Passage.NotCaughtUp ? Refusal(passage, terms) : end.Problem);
+                    await call.RefuseAsync(passage == Passage.NotCaughtUp ? ReadAdmission.Refusal(passage, terms) : end.Problem);
                 }
 
                 return;
             }
         }
     }
-
-    private static async ValueTask<Passage> OpenAsync(Call call, RowsRead read, TimeSpan wait)
-    {
-        var (api, terms) = (call.Api, call.Terms);
-        if (api.Consensus.Leadership.IsRebuilding)
-        {
-            return Passage.NotCaughtUp;
-        }
-
-        using var deadline = Deadline.Start(wait, api.Time);
-        using var ending = deadline.EndWith(api.Health.Ending);
-        using var span = NodeTrace.Begin(Spans.ReadGate);
-        var begun = api.Time.GetTimestamp();
-        var passage = await api.Gate.OpenAsync(terms.ReadTerms, deadline.Token);
-        // After a linearizable gate a revision that is not here has not happened; otherwise it may be on its way.
-        if (passage == Passage.Open && read.Revision is { } revision && terms.Consistency != ReadConsistency.Linearizable)
-        {
-            passage = await api.Gate.WaitForRevisionAsync(revision, deadline.Token);
-        }
-
-        if (span is { IsAllDataRequested: true })
-        {
-            _ = span.SetTag(SpanAttributes.Consistency, Statuses.Text(terms.Consistency)).SetTag(SpanAttributes.Result, Word(passage));
-        }
-
-        api.Diagnosis.Metrics.Reads.Asked(terms.Consistency, passage, api.Time.GetElapsedTime(begun));
-        return passage;
-    }
-
-    private static string Word(Passage passage) => passage switch
-    {
-        Passage.Open => "open",
-        Passage.NotCaughtUp => "not-caught-up",
-        Passage.NoLeader => "no-leader",
-        _ => throw new StateMachine.InvariantException($"no word for {passage}"),
-    };
-
-    private static Problem NotYet(RowsRead read) =>
-        Problem.Malformed(read.RevisionField, $"revision {read.Revision} has not happened yet");
-
-    private static Problem Refusal(Passage passage, RequestTerms terms) =>
-        passage == Passage.NoLeader && terms.FallsBackToLeader
-            ? new Problem(ProblemCode.NoLeader, "no leader could be confirmed in time") { Retryable = true }
-            : new Problem(ProblemCode.NotCaughtUp, passage switch
-            {
-                Passage.NoLeader => "no leader could be confirmed in time, so nobody knows how fresh this copy is",
-                _ => "this copy did not become as fresh as asked in time",
-            })
-            { Retryable = true };
 
     private static TimeSpan Shorter(TimeSpan left, TimeSpan right) => left < right ? left : right;
 }

@@ -1,4 +1,5 @@
 using System.Buffers;
+using RaftCluster.Node.Api;
 using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Http;

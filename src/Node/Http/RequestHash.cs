@@ -44,14 +44,6 @@ internal static class RequestHash
         return Hash128.Read(sum[..Hash128.Length]);
     }
 
-    /// <summary>The hash of an item of a batch, as it was written.</summary>
-    public static Hash128 Of(ReadOnlySpan<byte> item)
-    {
-        Span<byte> sum = stackalloc byte[SHA256.HashSizeInBytes];
-        _ = SHA256.HashData(item, sum);
-        return Hash128.Read(sum[..Hash128.Length]);
-    }
-
     private static void Append(IncrementalHash hash, string text) => Append(hash, Encoding.UTF8.GetBytes(text));
 
     private static void Append(IncrementalHash hash, ReadOnlySpan<byte> part)

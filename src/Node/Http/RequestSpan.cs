@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Rpc;
 
@@ -86,7 +87,7 @@ internal static class RequestSpan
         {
             _ = call.IsWrite
                 ? span.SetTag(SpanAttributes.Durability, Statuses.Text(call.Terms.Durability))
-                : span.SetTag(SpanAttributes.Consistency, Statuses.Text(call.Terms.Consistency));
+                : span.SetTag(SpanAttributes.Consistency, ReadAdmission.Word(call.Terms.Consistency));
         }
 
         if (call.Terms.IsForwarded)

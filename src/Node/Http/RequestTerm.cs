@@ -1,4 +1,5 @@
 using System.Collections.Frozen;
+using RaftCluster.Node.Api;
 
 namespace RaftCluster.Node.Http;
 

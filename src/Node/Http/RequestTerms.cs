@@ -1,9 +1,8 @@
-using System.Collections.Immutable;
 using Microsoft.Extensions.Primitives;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consistency;
-using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;
 
@@ -11,9 +10,8 @@ namespace RaftCluster.Node.Http;
 /// What a request asks of the cluster, by its <c>Raft-*</c> headers and its conditions, or by the query parameters of
 /// the same names.
 /// </summary>
-internal sealed class RequestTerms
+internal sealed class RequestTerms : CallerTerms
 {
-    private const int LongestIdempotencyKey = 128;
     private const int MostFences = 16;
 
     /// <summary>The longest that a request may wait for anything.</summary>
@@ -24,36 +22,8 @@ internal sealed class RequestTerms
 
     private RequestTerms(History history, TimeSpan wait) => (_history, Wait) = (history, wait);
 
-    public ReadConsistency Consistency { get; private set; }
-
-    /// <summary>The last revision that the client's session saw; 0 when it sent no token.</summary>
-    public long SeenRevision { get; private set; }
-
-    public TimeSpan MaxStaleness { get; private set; }
-
-    /// <summary>Whether a node that can't become fresh in time may let the leader answer.</summary>
-    public bool FallsBackToLeader { get; private set; } = true;
-
-    public Durability Durability { get; private set; }
-
     /// <summary>Whether a follower must not forward but name the leader.</summary>
     public bool NeverForward { get; private set; }
-
-    /// <summary>Whether another node forwarded this request: then this one must lead, or refuse.</summary>
-    public bool IsForwarded { get; private set; }
-
-    public EntityTags? IfMatch { get; private set; }
-
-    public EntityTags? IfNoneMatch { get; private set; }
-
-    /// <summary>The name under which a write's outcome is kept, so that the same write sent again is not done again; null for none.</summary>
-    public string? IdempotencyKey { get; private set; }
-
-    /// <summary>Whether a write may be sent again although nobody knows what became of it.</summary>
-    public bool IsRepeatable => IdempotencyKey is not null;
-
-    /// <summary>The locks that a writer says it holds.</summary>
-    public ImmutableArray<Fence> Fences { get; private set; } = [];
 
     /// <summary>What it asks of the copies of a table without a leader; null for nothing.</summary>
     public Leaderless.CopyTerms? Copies { get; private set; }
@@ -61,25 +31,11 @@ internal sealed class RequestTerms
     /// <summary>Which site is to answer for a row that one site alone writes; null when it does not say.</summary>
     public SiteTerm? Site { get; private set; }
 
-    /// <summary>How long the node may wait.</summary>
-    public TimeSpan Wait { get; set; }
-
     /// <summary>What the parameter <c>wait</c> said, on whatever node the request came to; null when it was not stated.</summary>
     public TimeSpan? WaitParameter { get; private set; }
 
-    public ReadTerms ReadTerms => new(Consistency, SeenRevision, MaxStaleness);
-
-    /// <summary>What must be true of the row.</summary>
-    public Precondition When =>
-        IfMatch is { } match ? match.IfMatch()
-        : IfNoneMatch is { } none ? none.IfNoneMatch()
-        : Precondition.None;
-
     /// <summary>Whether the request itself states its consistency or its durability, which otherwise a table may decide.</summary>
     public bool States(RequestTerm term) => (_stated & (1u << (int)term)) != 0;
-
-    /// <summary>Asks for the newest rows, whatever was stated.</summary>
-    public void ReadNewest() => Consistency = ReadConsistency.Linearizable;
 
     /// <summary>Reads the headers, and takes the parameters that stand for headers.</summary>
     /// <param name="headers">The request's headers.</param>
@@ -109,7 +65,8 @@ internal sealed class RequestTerms
             }
         }
 
-        return query.TakeEach(terms.SetParameter) ?? terms.CheckTogether();
+        // Most requests have no parameter, and are spared the delegate.
+        return (query.IsEmpty ? null : query.TakeEach(terms.SetParameter)) ?? terms.CheckTogether();
     }
 
     private Problem? SetHeader(RequestTerm term, string name, StringValues values)
@@ -275,12 +232,6 @@ internal sealed class RequestTerms
         IdempotencyKey = value;
         return CheckIdempotencyKey(value) is { } wrong ? Problem.Malformed(name, $"{name} {wrong}") : null;
     }
-
-    /// <summary>What is wrong with the name of a write; null when nothing is.</summary>
-    public static string? CheckIdempotencyKey(string key) =>
-        key.Length is >= 1 and <= LongestIdempotencyKey && !key.AsSpan().ContainsAnyExceptInRange(' ', '~')
-            ? null
-            : $"has 1 to {LongestIdempotencyKey} characters of ASCII, none of them a control character";
 
     private static Problem? SetTime(string name, string value, Action<TimeSpan> set)
     {

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Http.Batches;
 using RaftCluster.Node.Http.Conflicts;
@@ -71,7 +72,7 @@ internal sealed record Route(string Path, params (string Verb, Handler Answer)[]
 
     private ValueTask AdmitAsync(Call call, Authenticator keeper, Right right)
     {
-        var shown = Credentials.Of(call.Request, call.Api.Options.Security);
+        var shown = HttpCredentials.Of(call.Request, call.Api.Options.Security);
         return keeper.Find(shown) is { } caller ? AdmitAsync(call, caller, right) : AskAsync();
 
         async ValueTask AskAsync()
@@ -93,7 +94,7 @@ internal sealed record Route(string Path, params (string Verb, Handler Answer)[]
     /// <summary>Whether a request that is served for long would still be let in: its token may have been revoked.</summary>
     public bool StillAdmits(Call call) =>
         call.Caller is null
-        || (call.Api.Gatekeeper!.Find(Credentials.Of(call.Request, call.Api.Options.Security)) is { } caller
+        || (call.Api.Gatekeeper!.Find(HttpCredentials.Of(call.Request, call.Api.Options.Security)) is { } caller
             && Refusal(call, caller, call.IsWrite ? ToWrite : ToRead) is null);
 
     private Problem? Refusal(Call call, Caller caller, Right right) =>

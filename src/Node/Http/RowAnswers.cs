@@ -1,4 +1,6 @@
 using System.Globalization;
+using System.Text.Unicode;
+using RaftCluster.Node.Api;
 
 namespace RaftCluster.Node.Http;
 
@@ -14,7 +16,11 @@ internal static class RowAnswers
     public static ValueTask WrittenAsync(Call call, long revision, long version, long lease = 0, bool wasThere = false)
     {
         SetWritten(call, revision, version, wasThere);
-        return call.EndJsonAsync($"{{\"revision\":{revision},\"version\":{version}{Lease(lease)}}}");
+        // Most requests end here, so no string is made. Three numbers of 19 digits fit.
+        Span<byte> body = stackalloc byte[96];
+        _ = Utf8.TryWrite(body, CultureInfo.InvariantCulture, $"{{\"revision\":{revision},\"version\":{version}{Lease(lease)}}}", out var length);
+        call.Response.ContentType = "application/json";
+        return call.EndAsync(body[..length]);
     }
 
     /// <summary>The member that names a lease; nothing for none.</summary>

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Backups;
 using RaftCluster.Node.Consistency;
 using RaftCluster.StateMachine.Storage;

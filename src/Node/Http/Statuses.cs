@@ -1,7 +1,7 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Elections;
 using RaftCluster.Node.Consensus.Members;
-using RaftCluster.Node.Consistency;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;
@@ -130,16 +130,6 @@ internal static class Statuses
         ProblemOutcome.Applied => "applied",
         ProblemOutcome.Unknown => "unknown",
         _ => throw new InvariantException($"no text for {outcome}"),
-    };
-
-    /// <summary>How the contract writes a consistency.</summary>
-    public static string Text(ReadConsistency consistency) => consistency switch
-    {
-        ReadConsistency.Linearizable => "linearizable",
-        ReadConsistency.Session => "session",
-        ReadConsistency.Bounded => "bounded",
-        ReadConsistency.Local => "local",
-        _ => throw new InvariantException($"no text for {consistency}"),
     };
 
     /// <summary>How the contract writes a durability.</summary>

@@ -1,4 +1,5 @@
 using System.Buffers;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
@@ -7,6 +8,8 @@ namespace RaftCluster.Node.Http;
 /// <summary><c>PUT</c>, <c>PATCH</c>, <c>DELETE</c> of one row, and <c>POST</c> of a new one.</summary>
 internal static class WriteRow
 {
+    private static readonly string[] _ofLeases = ["ttl", "lease"];
+
     /// <summary>Writes a row: the body is its value.</summary>
     public static async ValueTask PutAsync(Call call)
     {
@@ -140,5 +143,30 @@ internal static class WriteRow
             : RequestBody.ReadAsync(call, call.Api.Options.MaxValue);
 
     private static Problem? ReadLease(Call call, out LeaseTerm lease) =>
-        LeasedPut.Read(call, out lease) ?? call.Query.RefuseRest(LeasedPut.Parameters);
+        TakeLease(call, out lease) ?? call.Query.RefuseRest(_ofLeases);
+
+    /// <summary>Reads the lease that a request asks for.</summary>
+    /// <param name="call">The request.</param>
+    /// <param name="lease">The lease; default for none.</param>
+    /// <returns>What is wrong with it; null when nothing is.</returns>
+    private static Problem? TakeLease(Call call, out LeaseTerm lease)
+    {
+        lease = default;
+        var (ttl, id) = (call.Query.Take("ttl"), call.Query.Take("lease"));
+        if (ttl is not null && id is not null)
+        {
+            return Problem.Malformed("lease", "ttl and lease are both stated: a new lease or one that is there?");
+        }
+
+        if (ttl is not null)
+        {
+            var problem = LeaseChecks.ReadTtl(ttl, out var milliseconds);
+            lease = new LeaseTerm(0, milliseconds);
+            return problem;
+        }
+
+        var number = id is null ? 0 : Numbers.Read(id, 1, long.MaxValue);
+        lease = new LeaseTerm(number ?? 0, 0);
+        return number is null ? Problem.Malformed("lease", "lease is no lease: a whole number from 1 is expected") : null;
+    }
 }

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http;
@@ -24,9 +25,9 @@ internal static class WriteTable
         using (request)
         {
             var definition = TableDefinition.Free;
-            if (problem is null && (DefinitionReader.Read(table, request!.Json, out definition) ?? DefaultSlips.Find(request.Json, Stored(call, table))) is { } fault)
+            if (problem is null && (DefinitionReader.Read(table, request!.Json, out definition) ?? DefaultSlips.Find(request.Json, TableChecks.Stored(call, table))) is { } fault)
             {
-                problem = JsonRequest.Refuse(fault);
+                problem = Refusals.OfInput(fault);
             }
 
             await (problem is not null
@@ -36,30 +37,11 @@ internal static class WriteTable
     }
 
     /// <summary>Removes a table and all of its rows.</summary>
-    public static ValueTask DeleteAsync(Call call) => (Check(call, out var table) ?? CheckRemovable(call, table)) is { } problem
+    public static ValueTask DeleteAsync(Call call) => (Check(call, out var table) ?? TableChecks.CheckRemovable(call, table)) is { } problem
         ? call.RefuseAsync(problem)
         : Writes.AnswerAsync(call, new TableDrop(table, call.Terms.When), body: default);
-
-    private static TableDefinition? Stored(Call call, string table)
-    {
-        using var rows = call.Api.Store.Read();
-        return call.Api.Definitions.FindWhole(rows, table, rows.Position.Revision)?.Definition;
-    }
 
     private static Problem? Check(Call call, out string table) =>
         TablePath.ReadForWriting(call, out table)
         ?? call.Query.RefuseRest();
-
-    private static Problem? CheckRemovable(Call call, string table)
-    {
-        if (table == TableNames.KeyValue)
-        {
-            return new Problem(ProblemCode.TableConflict, "kv is built in and can't be removed; a PUT of {} takes its quota away", "table");
-        }
-
-        using var rows = call.Api.Store.Read();
-        return call.Api.Definitions.Find(rows, table, rows.Position.Revision) is { Definition.Sites.IsEmpty: false }
-            ? new Problem(ProblemCode.TableConflict, $"{table} is shared, and its rows would go at all sites: 'raftctl table unshare {table}' first", "table")
-            : null;
-    }
 }

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine;
 
@@ -19,23 +20,15 @@ internal static class Writes
             var leads = api.Consensus.Leadership.Role == Role.Leader;
             if (leads)
             {
-                var (proposal, refusal) = await Proposals.DecideAsync(call, write, Proposals.KeyOf(call, body.Span), deadline);
-                if (proposal is Proposal.Done { Outcome: Outcome.Replayed { First: var first } } && write.IsTriedAnew(first))
+                var decision = await Proposals.DecideAsync(call, write, KeyOf(call, body.Span), deadline);
+                if (write.IsTriedAnew(decision))
                 {
-                    (proposal, refusal) = await Proposals.DecideAsync(call, write, key: null, deadline);
+                    decision = await Proposals.DecideAsync(call, write, key: null, deadline);
                 }
 
-                if (refusal is not null)
+                if (decision.Proposal is not Proposal.NotLeader)
                 {
-                    // Decided by rows that are certainly as new as the request.
-                    call.IsFresh = refusal.Code != ProblemCode.NoLeader;
-                    await call.RefuseAsync(refusal);
-                    return;
-                }
-
-                if (proposal is not Proposal.NotLeader)
-                {
-                    await ShowAsync(call, write, proposal!);
+                    await ResultAnswers.ShowAsync(call, write.ResultOf(call, decision));
                     return;
                 }
             }
@@ -82,78 +75,20 @@ internal static class Writes
         return true;
     }
 
-    /// <summary>What a proposal that ended is refused with; null when its outcome is to be shown, or that it was accepted.</summary>
-    /// <param name="proposal">How it ended.</param>
-    /// <param name="isRepeatable">Whether it may be sent again although nobody knows what became of it.</param>
-    public static Problem? ProblemOf(Proposal proposal, bool isRepeatable) => proposal switch
-    {
-        Proposal.Done { OnEveryVoter: false } late when Changed(late.Outcome) => new Problem(
-            ProblemCode.DurabilityTimeout, "committed and applied, but not every voter had it on disk in time")
-        {
-            Outcome = ProblemOutcome.Applied,
-            Revision = late.Outcome.Revision,
-        },
-        Proposal.Done or Proposal.Accepted => null,
-        Proposal.NotLeader => new Problem(ProblemCode.NoLeader, "the node leads no longer; nothing was done") { Retryable = true },
-        Proposal.TooNew tooNew => new Problem(
-            ProblemCode.NotSupported,
-            $"this needs state version {tooNew.Needed}, and the cluster's is {tooNew.Current} until every member runs a version that has it "
-            + "('raftctl status' shows them); nothing was done")
-        { Retryable = true },
-        Proposal.Overloaded => new Problem(ProblemCode.Overloaded, "too many writes wait already; nothing was done") { Retryable = true },
-        Proposal.Unknown unknown => new Problem(ProblemCode.CommitTimeout, $"the write may or may not be applied: {unknown.Why}")
-        {
-            Outcome = ProblemOutcome.Unknown,
-            Retryable = isRepeatable,
-        },
-        _ => throw new InvariantException($"no answer for {proposal}"),
-    };
-
-    private static ValueTask ShowAsync(Call call, Write write, Proposal proposal)
-    {
-        call.IsFresh = proposal is Proposal.Done;
-        return ProblemOf(proposal, call.Terms.IsRepeatable) is { } problem ? call.RefuseAsync(problem)
-            : proposal is Proposal.Done done ? ShowAsync(call, write, done.Outcome)
-            : ShowAsync(call, (Proposal.Accepted)proposal);
-    }
-
-    private static ValueTask ShowAsync(Call call, Write write, Outcome outcome)
-    {
-        if (outcome is Outcome.Replayed replayed)
-        {
-            call.IsReplayed = true;
-            outcome = replayed.First;
-        }
-
-        return Refusals.Of(outcome, write, call.Terms, call.Caller) is { } refusal ? call.RefuseAsync(refusal) : write.ShowAsync(call, outcome);
-    }
-
-    /// <summary>Whether a write changed something, now or when it was done first.</summary>
-    private static bool Changed(Outcome outcome) => outcome switch
-    {
-        Outcome.Written or Outcome.Deleted => true,
-        Outcome.Transacted transacted => transacted.Results.Any(
-            result => result is not (OperationResult.Got or OperationResult.Ranged)),
-        Outcome.Replayed replayed => Changed(replayed.First),
-        _ => false,
-    };
-
-    /// <summary>On the leader's disk, and no more is promised: the status and a header say so.</summary>
-    private static ValueTask ShowAsync(Call call, Proposal.Accepted accepted)
-    {
-        call.SetHeaders(StatusCodes.Status202Accepted, call.Api.Store.Applied.Revision);
-        call.Response.Headers["Preference-Applied"] = "respond-async";
-        call.Response.Headers[HeaderNames.Durability] = "leader";
-        return call.EndJsonAsync($"{{\"accepted\":true,\"index\":{accepted.Index},\"term\":{accepted.Term}}}");
-    }
+    /// <summary>The name of a request whose outcome is to be kept; null when it has none.</summary>
+    /// <param name="call">The request.</param>
+    /// <param name="body">Its body.</param>
+    private static IdempotencyTerms? KeyOf(Call call, ReadOnlySpan<byte> body) =>
+        call.Terms.IdempotencyKey is { } key ? Proposals.KeyOf(call, key, RequestHash.Of(call, body)) : null;
 
     /// <summary>One write, proposed without its request.</summary>
     private sealed class ByItself(Write write, ReadOnlyMemory<byte> body) : Shortcut
     {
         protected override IReadOnlyList<ReadOnlyMemory<byte>>? Transactions(Call call) => write.Ahead(call) is { IsEmpty: false } transaction
-            ? [Proposals.Frame(Proposals.KeyOf(call, body.Span), call.Terms, transaction)]
+            ? [Proposals.Frame(KeyOf(call, body.Span), call.Terms, transaction)]
             : null;
 
-        protected override ValueTask ShowAsync(Call call, Proposal[] answers) => Writes.ShowAsync(call, write, answers[0]);
+        protected override ValueTask ShowAsync(Call call, Proposal[] answers) =>
+            ResultAnswers.ShowAsync(call, write.ResultOf(call, new Decision(answers[0], null)));
     }
 }

@@ -117,14 +117,14 @@ public abstract partial record Operation
             json.WriteEndArray();
         }
 
-        private long MakeLease(ITransactionRows rows, ReadOnlySpan<byte> key)
+        private long MakeLease(Overlay rows, ReadOnlySpan<byte> key)
         {
             var lease = LeaseRules.Make(rows, TtlMs, Owner);
             rows.Attach(lease, SystemTables.Locks, key);
             return lease;
         }
 
-        private static void SaveIfOther(ITransactionRows rows, ReadOnlySpan<byte> key, LockRow before, LockRow after)
+        private static void SaveIfOther(Overlay rows, ReadOnlySpan<byte> key, LockRow before, LockRow after)
         {
             if (!before.Guards.SequenceEqual(after.Guards))
             {

@@ -80,7 +80,7 @@ public abstract partial record Operation
         }
 
         /// <summary>The revision that made a lease; null when there is none.</summary>
-        private static long? CreatedOf(ITransactionRows rows, long id) => rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(id))?.Created;
+        private static long? CreatedOf(Overlay rows, long id) => rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(id))?.Created;
 
         private static ImmutableArray<long> Numbers(ReadOnlySpan<byte> bytes)
         {

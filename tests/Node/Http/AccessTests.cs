@@ -1,9 +1,9 @@
 using System.Text.Json;
 using Microsoft.Extensions.Logging.Abstractions;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Auditing;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Http;
-using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Security;
 using RaftCluster.Tests.EndToEnd.Cluster;
 

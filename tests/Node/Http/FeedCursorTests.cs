@@ -1,4 +1,5 @@
 using Microsoft.AspNetCore.Http;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Http.Feeds;

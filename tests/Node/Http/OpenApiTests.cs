@@ -1,4 +1,5 @@
 using System.Text.Json;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Http;
 
 namespace RaftCluster.Tests.Node.Http;
@@ -68,7 +69,7 @@ public sealed class OpenApiTests
             .Select(parameter => parameter.GetProperty("name").GetString()!);
 
         Assert.Equal(RequestTermNames.ClientHeaders, headers.Order(StringComparer.Ordinal));
-        Assert.Equal(RangeQuery.Parameters.Order(StringComparer.Ordinal), range.Order(StringComparer.Ordinal));
+        Assert.Equal(RangeParameters.Parameters.Order(StringComparer.Ordinal), range.Order(StringComparer.Ordinal));
     }
 
     [Fact]

@@ -1,5 +1,5 @@
 using CsCheck;
-using RaftCluster.Node.Http;
+using RaftCluster.Node.Api;
 
 namespace RaftCluster.Tests.Node.Http;
 

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Cli;
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Security;
 using RaftCluster.Node.Sites;
 using RaftCluster.Tests.Node.Http;

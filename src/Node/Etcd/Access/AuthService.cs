@@ -1,7 +1,6 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Wire;
-using RaftCluster.Node.Http;
-using RaftCluster.Node.Http.Access;
 
 namespace RaftCluster.Node.Etcd.Access;
 

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Etcd.Wire;
 using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Security;
@@ -14,7 +15,7 @@ internal sealed class EtcdAccess(Http.Api api)
     public static Credentials ShownBy(HttpRequest request, NodeSecurity security)
     {
         var text = request.Headers["token"].ToString() is { Length: > 0 } token ? token : request.Headers.Authorization.ToString();
-        return text.Length == 0 ? Credentials.OfCertificate(request, security)
+        return text.Length == 0 ? HttpCredentials.OfCertificate(request, security)
             : new(text.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase) ? text : Scheme + text);
     }
 

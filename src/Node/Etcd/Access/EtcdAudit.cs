@@ -1,11 +1,11 @@
 using System.Text.Json;
 using Google.Protobuf;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Auditing;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Wire;
 using RaftCluster.Node.Faults;
 using RaftCluster.Node.Http;
-using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Rpc;
 
 namespace RaftCluster.Node.Etcd.Access;

@@ -1,9 +1,9 @@
 using System.Text;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Rows;
 using RaftCluster.Node.Etcd.Wire;
-using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Rpc;
 using RaftCluster.Node.Security;
 using RaftCluster.StateMachine;

@@ -1,12 +1,12 @@
 using System.Globalization;
 using System.Text;
 using Google.Protobuf;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Etcd.Leases;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Rows;
 using RaftCluster.Node.Etcd.Watches;
 using RaftCluster.Node.Etcd.Wire;
-using RaftCluster.Node.Http;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 

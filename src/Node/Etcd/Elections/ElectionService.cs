@@ -1,8 +1,8 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Rows;
 using RaftCluster.Node.Etcd.Watches;
 using RaftCluster.Node.Etcd.Wire;
-using RaftCluster.Node.Http;
 
 namespace RaftCluster.Node.Etcd.Elections;
 

@@ -1,8 +1,8 @@
 using Google.Protobuf;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Rows;
 using RaftCluster.Node.Etcd.Wire;
-using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Leases;
 using RaftCluster.Node.Rpc;
 using RaftCluster.Node.Tables;
@@ -110,7 +110,7 @@ internal sealed class LeaseService(Http.Api api, EtcdHeaders headers, Proposals 
             return EtcdStatus.InvalidToken;
         }
 
-        using var deadline = Http.Deadline.Start(EtcdLimits.LongestWait, api.Time);
+        using var deadline = Deadline.Start(EtcdLimits.LongestWait, api.Time);
         var one = now with { Deadline = deadline };
         return await RefuseAsync(one, Right.Write, request.ID) is { } denied
             ? denied

@@ -1,8 +1,7 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Wire;
-using RaftCluster.Node.Http;
-using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 

@@ -1,9 +1,9 @@
 using System.Security.Cryptography;
 using Google.Protobuf;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Snapshots;
 using RaftCluster.Node.Etcd.Wire;
-using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Rpc;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Leases;

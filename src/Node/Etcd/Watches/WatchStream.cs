@@ -1,10 +1,10 @@
 using System.Collections.Concurrent;
 using System.Threading.Channels;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Changes;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Rows;
 using RaftCluster.Node.Etcd.Wire;
-using RaftCluster.Node.Http.Access;
 
 namespace RaftCluster.Node.Etcd.Watches;
 

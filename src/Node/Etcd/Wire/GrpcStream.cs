@@ -3,6 +3,7 @@ using System.Text;
 using Google.Protobuf;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Rpc;
 

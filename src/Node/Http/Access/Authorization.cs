@@ -1,8 +1,7 @@
 using System.Text;
-using RaftCluster.Node.Http.Batches;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Http.Leases;
 using RaftCluster.Node.Http.Locks;
-using RaftCluster.Node.Http.Transactions;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
@@ -25,7 +24,7 @@ internal static class Authorization
     public static Problem? OfRows(Call call, Caller caller) =>
         TablePath.Read(call, out var table) is null
         && QueryParameters.Read(call.Target.Query, out var query) is null
-        && RangeQuery.ReadRange(in query, table, out var range) is null
+        && RangeParameters.ReadRange(in query, table, out var range) is null
             ? caller.Require(table, HttpMethods.IsPost(call.Method) ? KeyRange.All : range) ?? OfLeaseNamed(call, caller)
             : null;
 
@@ -60,22 +59,11 @@ internal static class Authorization
     /// <summary>Of a lease, which may be kept by who is for all that is on it. To look at it, or to end it, is others' business too.</summary>
     public static Problem? OfLease(Call call, Caller caller) =>
         !HttpMethods.IsPut(call.Method) ? caller.Beyond("leases, but to keep them")
-        : LeasePath.Read(call, out var id) is null ? OfLease(call, caller, id)
+        : LeasePath.Read(call, out var id) is null ? RequestAccess.OfLease(call, caller, id)
         : null;
 
     /// <summary>Of what is told by the request's body, or is about no rows.</summary>
     public static Problem? OfNone(Call call, Caller caller) => null;
-
-    /// <summary>Of a transaction, and whether its token may write, if it does.</summary>
-    public static Problem? OfTransaction(Call call, TransactionInput transaction) =>
-        call.Caller is null or { Right: Right.Admin } or { Right: Right.Write, IsLimited: false }
-            ? null
-            : Of(call, call.Caller, transaction.Touches(), transaction.Leases());
-
-    /// <summary>Of all that a batch writes.</summary>
-    public static Problem? OfBatch(Call call, BatchItem[] items) => call.Caller is not { IsLimited: true }
-        ? null
-        : Of(call, call.Caller, items.SelectMany(item => item.Input.Touches()), items.SelectMany(item => item.Input.Leases()));
 
     /// <summary>Of the lease that a row is put on: with something of its own on it, one could keep others' rows, or fill it up.</summary>
     private static Problem? OfLeaseNamed(Call call, Caller caller) =>
@@ -83,16 +71,6 @@ internal static class Authorization
         && QueryParameters.Read(call.Target.Query, out var query) is null
         && query.Take("lease") is { } text
         && Numbers.Read(text, 1, long.MaxValue) is { } lease
-            ? OfLease(call, caller, lease)
+            ? RequestAccess.OfLease(call, caller, lease)
             : null;
-
-    private static Problem? OfLease(Call call, Caller caller, long lease)
-    {
-        using var rows = call.Api.Store.Read();
-        return LeaseScopes.MayUse(caller, rows, lease) ? null : caller.Beyond($"all that is on lease {lease}, or for what its maker put there");
-    }
-
-    private static Problem? Of(Call call, Caller caller, IEnumerable<TouchedKeys> touched, IEnumerable<long> leases) =>
-        touched.Select(caller.Require).FirstOrDefault(problem => problem is not null)
-        ?? (caller.IsLimited ? leases.Distinct().Select(lease => OfLease(call, caller, lease)).FirstOrDefault(problem => problem is not null) : null);
 }

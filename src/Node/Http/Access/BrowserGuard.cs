@@ -1,4 +1,5 @@
 using System.Net;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Configuration;
 
 namespace RaftCluster.Node.Http.Access;

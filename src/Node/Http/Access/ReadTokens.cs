@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
@@ -29,7 +30,7 @@ internal sealed class ReadTokens(string? name) : RowsRead
             {
                 if (view.Get(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), revision) is not { } row)
                 {
-                    return call.RefuseAsync(TokenPath.Absent(name) with { Revision = revision });
+                    return call.RefuseAsync(TokenRevocation.Absent(name) with { Revision = revision });
                 }
 
                 call.SetHeaders(StatusCodes.Status200OK, revision);

@@ -1,6 +1,6 @@
 using System.Text;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
-using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Access;
 
@@ -25,26 +25,14 @@ internal static class TokenPath
             : terms.Durability == Durability.Leader
                 ? Problem.Malformed(HeaderNames.Durability, "a token that may be lost again, or come back, is none: quorum or all")
                 : null;
-
-    /// <summary>There is no such token.</summary>
-    public static Problem Absent(string name) => new(ProblemCode.Absent, $"there is no token '{name}'", "name");
 }
 
 /// <summary><c>DELETE /v1/tokens/{name}</c>: who shows the token is refused from then on.</summary>
-internal sealed class TokenDelete(string name) : PlainWrite(EntryCodec.EncodeTransaction(new Transaction(
-    [], [], [new Operation.Delete(SystemTables.Tokens, Encoding.UTF8.GetBytes(name))], [])))
+internal static class TokenDelete
 {
     /// <summary>Answers the request.</summary>
     public static ValueTask AnswerAsync(Call call) =>
         (TokenPath.Read(call, out var name) ?? call.Query.RefuseRest() ?? TokenPath.RefuseTerms(call.Terms)) is { } problem
             ? call.RefuseAsync(problem)
-            : Writes.AnswerAsync(call, new TokenDelete(name), body: default);
-
-    /// <inheritdoc/>
-    public override ValueTask ShowAsync(Call call, Outcome outcome) => outcome switch
-    {
-        Outcome.Transacted { Results: [OperationResult.Deleted { Existed: true }] } done => RowAnswers.DeletedAsync(call, done.Revision),
-        Outcome.Transacted absent => call.RefuseAsync(TokenPath.Absent(name) with { Revision = absent.Revision }),
-        _ => throw new InvariantException($"no answer for {outcome}"),
-    };
+            : Writes.AnswerAsync(call, new TokenRevocation(name), body: default);
 }

@@ -1,17 +1,14 @@
 using System.Collections.Immutable;
 using System.Text;
 using System.Text.Json;
-using RaftCluster.Node.Http.Transactions;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Access;
 
 /// <summary><c>PUT /v1/tokens/{name}</c>: makes a token, or another one under its name, which ends the one before.</summary>
-/// <param name="name">Its name.</param>
-/// <param name="row">What is kept of it.</param>
-/// <param name="secret">Its secret, if this node made it; null when the caller did, and sent its hash.</param>
-internal sealed class TokenPut(string name, TokenRow row, string? secret) : PlainWrite(Encode(name, row))
+internal static class TokenPut
 {
     private const int Longest = 64 << 10;
     private const int MostScopes = 64;
@@ -35,38 +32,15 @@ internal sealed class TokenPut(string name, TokenRow row, string? secret) : Plai
             string? secret = null;
             if (problem is null && Read(request!.Json, out row, out secret) is { } fault)
             {
-                problem = JsonRequest.Refuse(fault);
+                problem = Refusals.OfInput(fault);
             }
 
             problem ??= row is null ? null : AskBack(call, name, row);
 
             await (problem is not null
                 ? call.RefuseAsync(problem)
-                : Writes.AnswerAsync(call, new TokenPut(name, row!, secret), request!.Body));
+                : Writes.AnswerAsync(call, new TokenWrite(name, row!, secret), request!.Body));
         }
-    }
-
-    /// <inheritdoc/>
-    public override ValueTask ShowAsync(Call call, Outcome outcome)
-    {
-        if (outcome is not Outcome.Transacted { Results: [OperationResult.Written written] } done)
-        {
-            throw new InvariantException($"no answer for {outcome}");
-        }
-
-        RowAnswers.SetWritten(call, done.Revision, written.Version);
-        call.Response.Headers.CacheControl = "no-store";
-        return call.EndJsonAsync(json =>
-        {
-            json.WriteString("name", name);
-            row.WriteMembers(json);
-            json.WriteNumber("revision", done.Revision);
-            if (secret is not null && !call.IsReplayed)
-            {
-                // Shown this once: of an answer that was lost, nobody has the secret, and it is made anew.
-                json.WriteString("token", $"{name}.{secret}");
-            }
-        });
     }
 
     private static Fault? Read(JsonElement json, out TokenRow row, out string? secret)
@@ -158,12 +132,5 @@ internal sealed class TokenPut(string name, TokenRow row, string? secret) : Plai
     {
         scope = null!;
         return "";
-    }
-
-    private static byte[] Encode(string name, TokenRow row)
-    {
-        var put = Transaction.Of(new Operation.Put(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), row.ToJson(), SystemTables.ContentType));
-        // A node of an older version ends at a role that it does not know.
-        return row.Right == Right.Site ? EntryCodec.EncodeTransactionOf(EntryFormats.OfLeaderless, put) : EntryCodec.EncodeTransaction(put);
     }
 }

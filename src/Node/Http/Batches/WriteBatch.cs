@@ -1,7 +1,6 @@
 using System.Text.Json;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Http.Access;
-using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Batches;
@@ -12,9 +11,6 @@ namespace RaftCluster.Node.Http.Batches;
 /// </summary>
 internal static class WriteBatch
 {
-    /// <summary>The most items.</summary>
-    public const int MaximumItems = 1024;
-
     /// <summary>Answers the request.</summary>
     public static async ValueTask AnswerAsync(Call call)
     {
@@ -28,12 +24,12 @@ internal static class WriteBatch
         using (request)
         {
             BatchItem[] items = [];
-            if (problem is null && Read(request!.Json, call.Api.Options.MaxValue, out items) is { } fault)
+            if (problem is null && BatchWrite.Read(request!.Json, call.Api.Options.MaxValue, out items) is { } fault)
             {
-                problem = JsonRequest.Refuse(fault);
+                problem = Refusals.OfInput(fault);
             }
 
-            problem ??= Authorization.OfBatch(call, items);
+            problem ??= RequestAccess.OfBatch(call, items);
 
             await (problem is not null ? call.RefuseAsync(problem) : AnswerAsync(call, items, request!.Body));
         }
@@ -48,7 +44,7 @@ internal static class WriteBatch
             var leads = call.Api.Consensus.Leadership.Role == Role.Leader;
             if (leads)
             {
-                var decisions = await DecideAsync(call, items, deadline);
+                var decisions = await BatchWrite.DecideAsync(call, items, deadline);
                 if (Array.Exists(decisions, decision => decision.Proposal is not Proposal.NotLeader))
                 {
                     await ShowAsync(call, items, decisions);
@@ -63,31 +59,9 @@ internal static class WriteBatch
         }
     }
 
-    private static async Task<Decision[]> DecideAsync(Call call, BatchItem[] items, Deadline deadline)
-    {
-        if (items.Max(item => item.OldestVersion) is > 0 and var needed)
-        {
-            // Whether it may be or not, each item is told for itself.
-            _ = await call.Api.Consensus.AllowAsync(needed, deadline.Token);
-        }
-
-        var decisions = new Task<Decision>[items.Length];
-        for (var at = 0; at < items.Length; at++)
-        {
-            decisions[at] = Proposals.DecideAsync(call, items[at], KeyOf(call, items[at]), deadline, held: true).AsTask();
-        }
-
-        call.Api.Consensus.ProposeHeld();
-        // All of them: none may go on with this request's deadline when that is over.
-        return await Task.WhenAll(decisions);
-    }
-
-    private static IdempotencyTerms? KeyOf(Call call, BatchItem item) =>
-        item.Key is { } name ? Proposals.KeyOf(call, name, item.Hash) : null;
-
     private static ValueTask ShowAsync(Call call, BatchItem[] items, Decision[] decisions)
     {
-        var revision = Latest(decisions) ?? call.Api.Store.Applied.Revision;
+        var revision = BatchWrite.Latest(decisions) ?? call.Api.Store.Applied.Revision;
         call.IsFresh = Array.Exists(decisions, decision => decision.Proposal is Proposal.Done);
         call.SetHeaders(StatusCodes.Status200OK, revision);
         return call.EndJsonAsync(json =>
@@ -107,7 +81,7 @@ internal static class WriteBatch
 
     private static void Write(Utf8JsonWriter json, Call call, BatchItem item, Decision decision)
     {
-        var problem = decision.Refusal ?? Writes.ProblemOf(decision.Proposal!, item.Key is not null);
+        var problem = decision.Refusal ?? Refusals.OfProposal(decision.Proposal!, item.Key is not null);
         var outcome = (decision.Proposal as Proposal.Done)?.Outcome;
         if (outcome is Outcome.Replayed replayed)
         {
@@ -133,23 +107,9 @@ internal static class WriteBatch
         }
         else
         {
+            json.WriteNumber("status", item.MadeRow(outcome) ? StatusCodes.Status201Created : StatusCodes.Status200OK);
             item.Write(json, outcome);
         }
-    }
-
-    /// <summary>The latest revision that an outcome is of; null when there is none.</summary>
-    private static long? Latest(Decision[] decisions)
-    {
-        long? latest = null;
-        foreach (var decision in decisions)
-        {
-            if (decision.Proposal is Proposal.Done { Outcome.Revision: var revision } && (latest is null || revision > latest))
-            {
-                latest = revision;
-            }
-        }
-
-        return latest;
     }
 
     /// <summary>The items, proposed without their request.</summary>
@@ -165,7 +125,7 @@ internal static class WriteBatch
                     return null;
                 }
 
-                transactions[at] = Proposals.Frame(KeyOf(call, items[at]), call.Terms, transaction);
+                transactions[at] = Proposals.Frame(BatchWrite.KeyOf(call, items[at]), call.Terms, transaction);
             }
 
             return transactions;
@@ -181,46 +141,4 @@ internal static class WriteBatch
             : DeleteRange.Conditions(terms) is { } header
                 ? Problem.Malformed(header, $"{header} is about one row; an item that is a transaction has conditions of its own")
                 : null;
-
-    private static Fault? Read(JsonElement json, int longestValue, out BatchItem[] items)
-    {
-        items = [];
-        var reader = new Transactions.ObjectReader(json);
-        var list = reader.Take("items");
-        reader.End();
-        if (list is null)
-        {
-            reader.Fail("items", "is missing");
-        }
-
-        if (reader.Fault is { } fault)
-        {
-            return fault;
-        }
-
-        if (list!.Value.ValueKind != JsonValueKind.Array)
-        {
-            return new Fault("items", $"is {ColumnTypes.Describe(list.Value)}: an array is expected");
-        }
-
-        var count = list.Value.GetArrayLength();
-        if (count is 0 or > MaximumItems)
-        {
-            return new Fault("items", $"has {count} items: 1 to {MaximumItems} are expected");
-        }
-
-        items = new BatchItem[count];
-        var at = 0;
-        foreach (var item in list.Value.EnumerateArray())
-        {
-            if (BatchItem.Read(item, Places.Item("items", at), longestValue, out items[at]) is { } wrong)
-            {
-                return wrong;
-            }
-
-            at++;
-        }
-
-        return null;
-    }
 }

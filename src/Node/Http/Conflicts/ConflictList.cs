@@ -1,5 +1,5 @@
 using System.Text;
-using RaftCluster.Node.Http.Access;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Http.Leaderless;
 using RaftCluster.Node.Http.Sites;
 using RaftCluster.Node.Tables;
@@ -24,12 +24,12 @@ internal static class ConflictList
     {
         var name = call.Query.Take("table") ?? "";
         var limit = MostRows;
-        var problem = Keys.Read(in call.Query, "start", out var start)
+        var problem = call.Query.TakeBound("start", out var start)
             ?? (call.Query.Take("limit") is not { } text ? null
                 : Numbers.Read(text, 1, MostRows) is { } stated && (limit = (int)stated) > 0 ? null
                 : Problem.Malformed("limit", $"limit is a whole number from 1 to {MostRows}, not '{text}'"))
             ?? call.Query.RefuseRest("table", "start", "limit")
-            ?? (name.Length == 0 ? Problem.Malformed("table", "table is missing: the name of a shared table, or of one without a leader") : TablePath.Check("table", name));
+            ?? (name.Length == 0 ? Problem.Malformed("table", "table is missing: the name of a shared table, or of one without a leader") : TableChecks.Check("table", name));
         Table? table = null;
         problem ??= Find(call, name, out table);
         if (problem is not null)
@@ -72,7 +72,7 @@ internal static class ConflictList
     {
         using var rows = call.Api.Store.Read();
         table = call.Api.Definitions.Find(rows, name, rows.Position.Revision);
-        return table is null ? TablePath.Absent(name)
+        return table is null ? TableChecks.Absent(name)
             : table.Definition is { Leaderless: null, Sites.IsEmpty: true } && !call.Api.Store.Conflicts.Lost.ContainsKey(name) ? Problem.Malformed(
                 "table", $"{name} has no conflicts, since its leader orders all writes: only shared tables and those without a leader have them")
             : null;

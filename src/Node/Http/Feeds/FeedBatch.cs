@@ -1,5 +1,5 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Changes;
-using RaftCluster.Node.Http.Access;
 
 namespace RaftCluster.Node.Http.Feeds;
 

@@ -1,4 +1,5 @@
 using System.Text;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Changes;
 using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Tables;
@@ -34,7 +35,7 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
         var problem = ReadFrom(in query, out var from)
             ?? ReadLast(headers, history, out last)
             ?? ReadTable(in query, out table)
-            ?? Keys.Read(in query, "prefix", out prefix, table ?? TableNames.KeyValue)
+            ?? query.TakeBound("prefix", out prefix, table ?? TableNames.KeyValue)
             ?? ReadOperations(in query, out operations)
             ?? query.RefuseRest(Parameters);
         if (problem is not null)

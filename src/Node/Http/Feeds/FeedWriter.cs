@@ -3,6 +3,7 @@ using System.Globalization;
 using System.IO.Pipelines;
 using System.Text;
 using System.Text.Json;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Changes;
 using RaftCluster.Node.Tables;
 

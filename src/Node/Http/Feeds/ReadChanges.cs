@@ -1,3 +1,4 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Changes;
 
 namespace RaftCluster.Node.Http.Feeds;
@@ -20,7 +21,7 @@ internal static class ReadChanges
         var (api, form) = (call.Api, FeedForms.Of(call.Request.Headers.Accept.ToString()));
         if (query.Filter.TableName is { } table && api.Leaderless?.Tables.FindLeaderless(table) is not null)
         {
-            return call.RefuseAsync(Leaderless.CopyRefusals.OfTransaction(table, "table"));
+            return call.RefuseAsync(TableChecks.NeedsLeader(table, "table"));
         }
 
         if (api.Consensus.Leadership.IsRebuilding)

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Globalization;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Leaderless;
 using RaftCluster.Node.Tables;
 
@@ -62,7 +63,7 @@ internal static class CopiedRow
             byte[] row = [];
             if (problem is null && RowInput.Read(table.Definition, request!.Json, new Moment(call.Api.Time.GetUtcNow()), out row) is { } fault)
             {
-                problem = JsonRequest.Refuse(fault);
+                problem = Refusals.OfInput(fault);
             }
 
             await (problem is not null ? call.RefuseAsync(problem) : WriteAsync(call, table, key, row, ttl, terms, isNew));

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Leaderless;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
@@ -9,7 +10,7 @@ internal static class CopiedRows
 {
     /// <summary>Lists rows.</summary>
     public static ValueTask GetAsync(Call call, Table table) => CopyTerms.OfRead(call, table, out var terms) is { } wrong ? call.RefuseAsync(wrong)
-        : RangeQuery.Read(in call.Query, table.Name, call.Api.History, out var query) is { } problem ? call.RefuseAsync(problem)
+        : RangeParameters.Read(in call.Query, table.Name, call.Api.History, out var query) is { } problem ? call.RefuseAsync(problem)
         : ListAsync(call, table, query, terms);
 
     /// <summary>Lists the rows of a query that is read already.</summary>

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Leaderless;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Copies;
@@ -7,14 +8,6 @@ namespace RaftCluster.Node.Http.Leaderless;
 /// <summary>What a request for a row of a table without a leader is refused with.</summary>
 internal static class CopyRefusals
 {
-    /// <summary>The problem of a transaction, a batch or a lock that names such a table.</summary>
-    /// <param name="table">Its name.</param>
-    /// <param name="field">Where the request names it.</param>
-    public static Problem OfTransaction(string table, string field) => Problem.Malformed(
-        field,
-        $"{table} has no leader, which transactions, batches, locks and the change feed need: read and write its rows one by one at "
-        + $"/v1/tables/{table}/rows/KEY, or use a table with a leader; nothing was done");
-
     /// <summary>The problem that an outcome is.</summary>
     public static Problem Of(RowOutcome outcome) => outcome switch
     {

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Http.Sites;
 using RaftCluster.Node.Tables;
 
@@ -41,7 +42,7 @@ internal static class ServedBy
 
         await (Find(call) is { } table ? copies(call, table)
             : FindShared(call) is { } shared ? SharedRow.AnswerAsync(call, shared)
-            : TablePath.Read(call, out var name) is null && !IsThere(call, name) ? call.RefuseAsync(TablePath.Absent(name))
+            : TablePath.Read(call, out var name) is null && !IsThere(call, name) ? call.RefuseAsync(TableChecks.Absent(name))
             : call.RefuseAsync(Refuse(call)!));
     }
 

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http.Leaderless;
@@ -134,7 +135,7 @@ internal static class TableCopies
 
         using var rows = call.Api.Store.Read();
         return call.Api.Definitions.Find(rows, name, rows.Position.Revision) is null
-            ? TablePath.Absent(name)
+            ? TableChecks.Absent(name)
             : Problem.Malformed(field, $"{name} has a leader, whose log makes all copies the same: only tables without one have copies that can differ");
     }
 }

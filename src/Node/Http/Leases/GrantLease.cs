@@ -1,15 +1,13 @@
 using System.Text.Json;
-using RaftCluster.Node.Http.Access;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Leases;
 
 /// <summary><c>POST /v1/leases</c> <c>{"ttl":"10s","owner":"…"}</c>: makes a lease.</summary>
-internal sealed class GrantLease(Operation.GrantLease grant) : Write
+internal static class GrantLease
 {
-    private bool _isOlder;
-
     /// <summary>Answers the request.</summary>
     public static async ValueTask AnswerAsync(Call call)
     {
@@ -33,24 +31,7 @@ internal sealed class GrantLease(Operation.GrantLease grant) : Write
             return;
         }
 
-        await Writes.AnswerAsync(call, new GrantLease(grant with { On = LeaseScopes.OfMaker(call.Caller) }), body);
-    }
-
-    /// <inheritdoc/>
-    public override Plan Prepare(Call call) =>
-        Plan.Propose(EntryCodec.EncodeTransaction(Transaction.Of(_isOlder ? grant with { On = [] } : grant)));
-
-    /// <inheritdoc/>
-    public override bool TryOlder() => !_isOlder && (_isOlder = true);
-
-    /// <inheritdoc/>
-    public override ValueTask ShowAsync(Call call, Outcome outcome)
-    {
-        Invariant.Holds(outcome is Outcome.Transacted { Results: [OperationResult.LeaseGranted] }, "a grant makes a lease");
-        var (id, ttl) = (OperationResult.LeaseGranted)((Outcome.Transacted)outcome).Results[0];
-        call.SetHeaders(StatusCodes.Status201Created, outcome.Revision);
-        call.Response.Headers.Location = $"{LeasePath.Root}{id}";
-        return call.EndJsonAsync($"{{{ExactJson.OfId("id", id)},\"ttl\":\"{LeasePath.Show(ttl)}\",\"revision\":{outcome.Revision}}}");
+        await Writes.AnswerAsync(call, new LeaseGrant(grant with { On = LeaseScopes.OfMaker(call.Caller) }), body);
     }
 
     private static Problem? Read(byte[] body, out Operation.GrantLease grant)
@@ -88,7 +69,7 @@ internal sealed class GrantLease(Operation.GrantLease grant) : Write
             return Problem.Malformed("ttl", "ttl is missing: how long the lease lasts without a renewal");
         }
 
-        var problem = LeasePath.ReadTtl(ttl, out var milliseconds) ?? (owner is null ? null : LeasePath.CheckOwner(owner));
+        var problem = LeaseChecks.ReadTtl(ttl, out var milliseconds) ?? (owner is null ? null : LeaseChecks.CheckOwner(owner));
         grant = new Operation.GrantLease(milliseconds, owner);
         return problem;
     }

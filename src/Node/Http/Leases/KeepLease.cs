@@ -1,3 +1,4 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Leases;
 
 namespace RaftCluster.Node.Http.Leases;
@@ -30,8 +31,8 @@ internal static class KeepLease
             default:
                 call.IsFresh = true;
                 await call.RefuseAsync(answer is LeaseAnswer.Ending
-                    ? LeasePath.Absent(id, "its time was over, and its end is under way")
-                    : LeasePath.Absent(id));
+                    ? LeaseChecks.Absent(id, "its time was over, and its end is under way")
+                    : LeaseChecks.Absent(id));
                 return true;
         }
     }

@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Leases;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
@@ -36,7 +37,7 @@ internal static class ReadLease
         // A lease whose end is only proposed is still there.
         if (answer is LeaseAnswer.Absent || view.Get(SystemTables.Leases, key, position.Revision) is not { } row)
         {
-            await call.RefuseAsync(LeasePath.Absent(id) with { Revision = position.Revision });
+            await call.RefuseAsync(LeaseChecks.Absent(id) with { Revision = position.Revision });
             return true;
         }
 

@@ -1,4 +1,5 @@
 using System.Text;
+using RaftCluster.Node.Api;
 
 namespace RaftCluster.Node.Http.Locks;
 
@@ -17,8 +18,4 @@ internal static class LockPath
         name = problem is null ? Encoding.UTF8.GetString(bytes!) : "";
         return problem;
     }
-
-    /// <summary>Another holds it.</summary>
-    public static Problem Held(string owner, long fence, long since, long revision, string detail) =>
-        new(ProblemCode.Held, detail) { Holder = (owner, fence, since), Revision = revision };
 }

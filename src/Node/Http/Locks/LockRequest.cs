@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Text;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Http.Leases;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
@@ -19,10 +20,10 @@ internal static class LockRequest
         var terms = call.Terms;
         wait = terms.WaitParameter ?? TimeSpan.Zero;
         var problem = LockPath.Read(call, out var name);
-        var unclear = LeasePath.ReadTtl(call.Query.Take("ttl") ?? DefaultTtl, out var ttl);
+        var unclear = LeaseChecks.ReadTtl(call.Query.Take("ttl") ?? DefaultTtl, out var ttl);
         problem ??= unclear;
         var owner = call.Query.Take("owner");
-        problem ??= owner is null ? null : LeasePath.CheckOwner(owner);
+        problem ??= owner is null ? null : LeaseChecks.CheckOwner(owner);
         unclear = ReadGuards(call, out var guards);
         problem ??= unclear ?? call.Query.RefuseRest("ttl", "owner", "guard", "guard-table") ?? LeasePath.RefuseTerms(terms);
         if (problem is null && terms.WaitParameter is not null && !terms.IsForwarded)
@@ -74,7 +75,7 @@ internal static class LockRequest
 
         if (table is not null && call.Api.Leaderless?.Tables.FindLeaderless(table) is not null)
         {
-            return Leaderless.CopyRefusals.OfTransaction(table, "guard-table");
+            return TableChecks.NeedsLeader(table, "guard-table");
         }
 
         if (prefixes.Count > MostGuards)

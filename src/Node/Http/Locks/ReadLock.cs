@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Http.Leases;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Locks;

@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Http.Leases;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Locks;
@@ -21,7 +22,7 @@ internal sealed class ReadLocks(byte[] prefix, byte[] start, int limit) : RowsRe
     public static ValueTask AnswerAsync(Call call)
     {
         byte[]? start = null;
-        var problem = Keys.Read(in call.Query, "prefix", out var prefix) ?? Keys.Read(in call.Query, "start", out start);
+        var problem = call.Query.TakeBound("prefix", out var prefix) ?? call.Query.TakeBound("start", out start);
         var limit = call.Query.Take("limit") is { } text ? Numbers.Read(text, 1, MostAtOnce) : MostAtOnce;
         problem = problem
             ?? (limit is null ? Problem.Malformed("limit", $"limit is a whole number from 1 to {MostAtOnce}") : null)

@@ -3,6 +3,7 @@ using System.Net;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Sites;
 using RaftCluster.Node.Tables;

@@ -1,4 +1,4 @@
-using RaftCluster.Node.Http.Access;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Sites;
 
 namespace RaftCluster.Node.Http.Sites;

@@ -1,4 +1,5 @@
 using System.Buffers.Text;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Sites;
 using RaftCluster.Node.Tables;
@@ -46,7 +47,7 @@ internal sealed class SiteFeed(Call call, string name, ulong id, ulong? lineage)
         var problem = (call.Api.Store.Applied.Revision < revision ? await ConfirmAsync() : null)
             ?? Require(call.Api.Store.Applied.Revision >= revision, "at", "a revision that has happened")
             ?? Read(changes => page = changes.Copy(table, revision, after));
-        await (page is null ? call.RefuseAsync(problem ?? TablePath.Absent(table, "copy")) : ShowAsync(page));
+        await (page is null ? call.RefuseAsync(problem ?? TableChecks.Absent(table, "copy")) : ShowAsync(page));
     }
 
     private async ValueTask FollowAsync(long from)
@@ -95,7 +96,7 @@ internal sealed class SiteFeed(Call call, string name, ulong id, ulong? lineage)
         using var rows = call.Api.Store.Read();
         if (OwnSite.Read(rows) is not { } own || SiteRow.Read(rows, name) is not { } site)
         {
-            return OwnSite.Read(rows)?.Name == name ? new Problem(ProblemCode.Conflict, $"this cluster is called {name} itself: each site needs a name of its own") : SitePath.Absent(name);
+            return OwnSite.Read(rows)?.Name == name ? new Problem(ProblemCode.Conflict, $"this cluster is called {name} itself: each site needs a name of its own") : SiteRemoval.Absent(name);
         }
 
         if (own.Cluster != call.Api.Options.ClusterId)

@@ -1,4 +1,5 @@
 using System.Text;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Http.Sites;
@@ -21,7 +22,4 @@ internal static class SitePath
         name = PercentEncoding.Decode(path) is { } bytes ? Encoding.UTF8.GetString(bytes) : "";
         return NodeName.IsValid(name) ? null : Problem.Malformed("name", $"name is no name of a site: {NodeName.Form}");
     }
-
-    /// <summary>There is no such site.</summary>
-    public static Problem Absent(string name) => new(ProblemCode.Absent, $"there is no site '{name}': 'raftctl site list' shows them", "name");
 }

@@ -1,9 +1,7 @@
 using System.Collections.Immutable;
-using System.Text;
 using System.Text.Json;
-using RaftCluster.Node.Sites;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Tables;
-using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Sites;
 
@@ -11,12 +9,9 @@ namespace RaftCluster.Node.Http.Sites;
 /// <c>PUT /v1/sites/{name}</c>: <c>{"urls":["http://us1:8001"]}</c> says where another site is, <c>{"own":true}</c> that this cluster is
 /// called so.
 /// </summary>
-/// <param name="name">The site.</param>
-/// <param name="urls">The HTTP APIs of its nodes; none for this cluster's own name.</param>
-internal sealed class SitePut(string name, ImmutableArray<Uri> urls) : Write
+internal static class SitePut
 {
     private const int Longest = 64 << 10;
-    private const int MostSites = 8;
     private const int MostUrls = 16;
 
     /// <summary>Answers the request.</summary>
@@ -34,53 +29,11 @@ internal sealed class SitePut(string name, ImmutableArray<Uri> urls) : Write
             ImmutableArray<Uri> urls = [];
             if (problem is null && Read(request!.Json, out urls) is { } fault)
             {
-                problem = JsonRequest.Refuse(fault);
+                problem = Refusals.OfInput(fault);
             }
 
-            await (problem is not null ? call.RefuseAsync(problem) : Writes.AnswerAsync(call, new SitePut(name, urls), request!.Body));
+            await (problem is not null ? call.RefuseAsync(problem) : Writes.AnswerAsync(call, new SiteWrite(name, urls), request!.Body));
         }
-    }
-
-    /// <inheritdoc/>
-    public override Plan Prepare(Call call)
-    {
-        using var rows = call.Api.Store.Read();
-        var (own, others) = SiteRow.ReadAll(rows);
-        var known = others.FirstOrDefault(other => other.Name == name);
-        if (urls.IsEmpty ? known is not null : own?.Name == name)
-        {
-            return Plan.Refuse(new Problem(ProblemCode.Conflict, urls.IsEmpty
-                ? $"{name} is another site already; nothing was done"
-                : $"{name} is this cluster's own name; nothing was done"));
-        }
-
-        if (urls.IsEmpty && own is not null && own.Name != name && (!others.IsEmpty || SharedChanges.Tables(rows, call.Api.Definitions).Any()))
-        {
-            return Plan.Refuse(new Problem(ProblemCode.Conflict, $"this site is known to others as {own.Name}: unshare its tables and remove them first; nothing was done"));
-        }
-
-        if (!urls.IsEmpty && known is null && others.Length >= MostSites - 1)
-        {
-            return Plan.Refuse(new Problem(ProblemCode.Conflict, $"at most {MostSites} sites are linked, this one among them; nothing was done"));
-        }
-
-        // The link may move its position meanwhile. To set it back does no harm: changes that come twice change nothing.
-        var put = urls.IsEmpty
-            ? OwnSite.For(name, call.Api.Options.ClusterId, own).ToPut()
-            : ((known ?? new SiteRow(urls, 0, [])) with { Name = name, Urls = urls }).ToPut();
-        return Plan.Propose(EntryCodec.EncodeTransactionOf(EntryFormats.OfLeaderless, Transaction.Of(put)));
-    }
-
-    /// <inheritdoc/>
-    public override ValueTask ShowAsync(Call call, Outcome outcome)
-    {
-        if (outcome is not Outcome.Transacted { Results: [OperationResult.Written written] } done)
-        {
-            throw new InvariantException($"no answer for {outcome}");
-        }
-
-        call.Api.Sites?.Wake();
-        return RowAnswers.WrittenAsync(call, done.Revision, written.Version);
     }
 
     private static Fault? Read(JsonElement json, out ImmutableArray<Uri> urls)
@@ -123,20 +76,10 @@ internal sealed class SitePut(string name, ImmutableArray<Uri> urls) : Write
 }
 
 /// <summary><c>DELETE /v1/sites/{name}</c>: nothing more comes from there. The tables stay as they are.</summary>
-/// <param name="name">The site.</param>
-internal sealed class SiteDelete(string name)
-    : PlainWrite(EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Delete(SystemTables.Sites, Encoding.UTF8.GetBytes(name)), LocalSite.DropStaged(name))))
+internal static class SiteDelete
 {
     /// <summary>Answers the request.</summary>
     public static ValueTask AnswerAsync(Call call) => (SitePath.Read(call, out var name) ?? call.Query.RefuseRest()) is { } problem
         ? call.RefuseAsync(problem)
-        : Writes.AnswerAsync(call, new SiteDelete(name), body: default);
-
-    /// <inheritdoc/>
-    public override ValueTask ShowAsync(Call call, Outcome outcome) => outcome switch
-    {
-        Outcome.Transacted { Results: [OperationResult.Deleted { Existed: true }, _] } done => RowAnswers.DeletedAsync(call, done.Revision),
-        Outcome.Transacted absent => call.RefuseAsync(SitePath.Absent(name) with { Revision = absent.Revision }),
-        _ => throw new InvariantException($"no answer for {outcome}"),
-    };
+        : Writes.AnswerAsync(call, new SiteRemoval(name), body: default);
 }

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Consistency;
 using RaftCluster.StateMachine;
 
@@ -9,31 +10,6 @@ namespace RaftCluster.Node.Http.Transactions;
 /// </summary>
 internal sealed class TransactionRead(TransactionInput input) : RowsRead
 {
-    // What an idempotency key is good for: through the log, so that the answer is kept, goes what is as small as a write.
-    private const int MostRowsKept = 256;
-    private const int MostBytesKept = 64 << 10;
-
-    /// <summary>
-    /// Whether a transaction is answered so. Under an idempotency key a small answer is kept in the log, and given again when the request
-    /// comes again; a large one is read anew, which does no harm.
-    /// </summary>
-    public static bool IsOne(Call call, TransactionInput input)
-    {
-        if (!input.OnlyReads || call.Terms.IdempotencyKey is null)
-        {
-            return input.OnlyReads;
-        }
-
-        using var rows = call.Api.Store.Read();
-        if (Transact.Bind(call, input, rows, out var transaction) is not null)
-        {
-            return false;
-        }
-
-        var read = new ReadTransaction(transaction, call.Terms.Fences, rows);
-        return read.Steps().Any(_ => read.Walked > MostRowsKept || read.Bytes > MostBytesKept);
-    }
-
     /// <summary>Answers the request.</summary>
     /// <param name="call">The request.</param>
     /// <param name="input">What it asks for.</param>
@@ -51,24 +27,9 @@ internal sealed class TransactionRead(TransactionInput input) : RowsRead
     {
         using (view)
         {
-            if (Transact.Bind(call, input, view, out var transaction) is { } problem)
-            {
-                await call.RefuseAsync(problem);
-                return;
-            }
-
-            var (pace, read) = (new Pace(call.Api.LongReads), new ReadTransaction(transaction, call.Terms.Fences, view));
-            foreach (var _ in read.Steps())
-            {
-                if (pace.IsLate)
-                {
-                    await pace.GoOnAsync(call.Aborted);
-                }
-            }
-
-            await (Refusals.Of(read.Outcome, new Transact(input), call.Terms, call.Caller) is { } refusal
-                ? call.RefuseAsync(refusal)
-                : Transact.ShowAsync(call, input, read.Outcome, view));
+            var pace = new Pace(call.Api.LongReads);
+            var result = await TransactionQuery.RunAsync(call, input, view, pace);
+            await (result is Result.Transacted transacted ? Transact.ShowAsync(call, transacted, view) : ResultAnswers.ShowAsync(call, result));
             await pace.EndAsync();
         }
     }

@@ -2,6 +2,7 @@ using System.Collections.Frozen;
 using System.Security.Cryptography;
 using Microsoft.Extensions.Primitives;
 using Microsoft.Net.Http.Headers;
+using RaftCluster.Node.Api;
 
 namespace RaftCluster.Node.Http.WebConsole;
 

@@ -1,0 +1,58 @@
+using System.Collections.Immutable;
+using System.Security.Cryptography;
+using System.Text;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>Who asks, as its token says.</summary>
+/// <param name="Name">The token's name.</param>
+/// <param name="Right">What it may do.</param>
+/// <param name="On">The rows that it is limited to; none for all.</param>
+internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On)
+{
+    /// <summary>Whether it is for some rows alone.</summary>
+    public bool IsLimited => !On.IsEmpty;
+
+    /// <summary>Refuses what is beyond the token's right.</summary>
+    public Problem? Require(Right right) => Right >= right
+        ? null
+        : Right == Right.Site ? new Problem(ProblemCode.Forbidden, $"the token '{Name}' opens only the tables that are shared with a site called {Name}")
+        : new Problem(ProblemCode.Forbidden, $"the token '{Name}' may {Rights.Text(Right)}, and this needs one that may {Rights.Text(right)}");
+
+    /// <summary>Refuses rows that it is not for.</summary>
+    public Problem? Require(string table, KeyRange keys) => IsFor(table, keys) ? null : Beyond($"these rows of {table}");
+
+    /// <summary>Refuses a row that it is not for.</summary>
+    public Problem? Require(string table, ReadOnlyMemory<byte> key) => Require(table, OneKey(key));
+
+    /// <summary>Refuses keys that it may not read or write as a request would.</summary>
+    public Problem? Require(TouchedKeys keys) => Require(keys.Writes ? Right.Write : Right.Read)
+        ?? Require(keys.Table, keys.End is { } end ? new KeyRange(keys.Start, end) : OneKey(keys.Start));
+
+    /// <summary>Whether it is for all rows that another token is limited to.</summary>
+    public bool IsFor(Scope other) => !IsLimited || On.Any(scope => scope.Covers(other));
+
+    /// <summary>Whether it is for a row.</summary>
+    public bool IsFor(string table, ReadOnlyMemory<byte> key) => IsFor(table, OneKey(key));
+
+    /// <summary>
+    /// The name under which the outcome of a request is kept. Tokens for some rows share no names with others, who could otherwise have
+    /// theirs taken from them; what a retry shows may be another token for the same rows.
+    /// </summary>
+    /// <param name="key">The idempotency key that the request states.</param>
+    /// <returns>Null when nothing is kept: who may only read has no writes to repeat.</returns>
+    public string? NameOutcome(string key) =>
+        Right < Right.Write ? null
+        : !IsLimited ? key
+        : Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes($"{string.Join('\n', On)}\n\n{key}")));
+
+    private bool IsFor(string table, KeyRange keys) => !IsLimited || On.Any(scope => scope.Covers(table, keys));
+
+    private static KeyRange OneKey(ReadOnlyMemory<byte> key) => new(key, (byte[])[.. key.Span, 0]);
+
+    /// <summary>The token is for some rows alone, and this is about others.</summary>
+    /// <param name="what">What this is about.</param>
+    public Problem Beyond(string what) =>
+        new(ProblemCode.Forbidden, $"the token '{Name}' is for {string.Join(", ", On)}, and not for {what}");
+}

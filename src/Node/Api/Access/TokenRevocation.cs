@@ -1,0 +1,20 @@
+using System.Text;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>Revokes a token.</summary>
+internal sealed class TokenRevocation(string name) : PlainWrite(EntryCodec.EncodeTransaction(new Transaction(
+    [], [], [new Operation.Delete(SystemTables.Tokens, Encoding.UTF8.GetBytes(name))], [])))
+{
+    /// <inheritdoc/>
+    public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
+    {
+        Outcome.Transacted { Results: [OperationResult.Deleted { Existed: true }] } done => new Result.Deleted(done.Revision),
+        Outcome.Transacted absent => new Result.Refused(Absent(name) with { Revision = absent.Revision }),
+        _ => throw new InvariantException($"no answer for {outcome}"),
+    };
+
+    /// <summary>There is no such token.</summary>
+    public static Problem Absent(string name) => new(ProblemCode.Absent, $"there is no token '{name}'", "name");
+}

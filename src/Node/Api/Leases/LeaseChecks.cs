@@ -1,0 +1,42 @@
+using System.Globalization;
+using RaftCluster.Node.Configuration;
+using RaftCluster.StateMachine.Leases;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>The problems of requests about leases and locks.</summary>
+internal static class LeaseChecks
+{
+    private static readonly TimeSpan _longest = TimeSpan.FromHours(24);
+    private static readonly TimeSpan _shortest = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>Reads how long a lease lasts without a keep-alive.</summary>
+    /// <returns>What is wrong with it; null when nothing is.</returns>
+    public static Problem? ReadTtl(string text, out long milliseconds)
+    {
+        milliseconds = 0;
+        if (!Duration.TryParse(text, out var ttl))
+        {
+            return Problem.Malformed("ttl", $"ttl is no time: {Duration.Form}");
+        }
+
+        milliseconds = (long)ttl.TotalMilliseconds;
+        return ttl >= _shortest && ttl <= _longest
+            ? null
+            : Problem.Malformed("ttl", $"ttl is {Duration.Format(_shortest)} to {Duration.Format(_longest)}");
+    }
+
+    /// <summary>Checks an owner's name.</summary>
+    public static Problem? CheckOwner(string owner) =>
+        System.Text.Encoding.UTF8.GetByteCount(owner) is >= 1 and <= LeaseRecord.MaximumOwnerLength
+            ? null
+            : Problem.Malformed("owner", $"owner has 1 to {LeaseRecord.MaximumOwnerLength} bytes");
+
+    /// <summary>There is no such lease.</summary>
+    public static Problem Absent(long id, string why = "it ended, or never was") =>
+        new(ProblemCode.LeaseAbsent, string.Create(CultureInfo.InvariantCulture, $"there is no lease {id}: {why}"), "id");
+
+    /// <summary>Another holds the lock.</summary>
+    public static Problem Held(string owner, long fence, long since, long revision, string detail) =>
+        new(ProblemCode.Held, detail) { Holder = (owner, fence, since), Revision = revision };
+}

@@ -1,0 +1,17 @@
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>Ends a lease, with its rows and locks.</summary>
+internal sealed class LeaseEnd(long id)
+    : PlainWrite(EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([id], Term: 0))))
+{
+    /// <inheritdoc/>
+    public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
+    {
+        Outcome.Transacted { Results: [OperationResult.LeasesEnded { Leases: 0 }] } =>
+            new Result.Refused(LeaseChecks.Absent(id) with { Revision = outcome.Revision }),
+        Outcome.Transacted { Results: [OperationResult.LeasesEnded ended] } => new Result.Dropped(outcome.Revision, ended.Rows),
+        _ => throw new InvariantException($"no answer for {outcome}"),
+    };
+}

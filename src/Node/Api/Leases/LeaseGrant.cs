@@ -1,0 +1,23 @@
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>Makes a lease.</summary>
+internal sealed class LeaseGrant(Operation.GrantLease grant) : Write
+{
+    private bool _isOlder;
+
+    /// <inheritdoc/>
+    public override Plan Prepare(RequestContext request) =>
+        Plan.Propose(EntryCodec.EncodeTransaction(Transaction.Of(_isOlder ? grant with { On = [] } : grant)));
+
+    /// <inheritdoc/>
+    public override bool TryOlder() => !_isOlder && (_isOlder = true);
+
+    /// <inheritdoc/>
+    public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
+    {
+        Outcome.Transacted { Results: [OperationResult.LeaseGranted lease] } => new Result.LeaseGranted(outcome.Revision, lease.Id, lease.TtlMs),
+        _ => throw new InvariantException($"no answer for {outcome}"),
+    };
+}

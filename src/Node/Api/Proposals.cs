@@ -1,0 +1,133 @@
+using System.Collections.Immutable;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consistency;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>What became of a write on a node that leads.</summary>
+/// <param name="Proposal">What agreement said; null when it was not asked, or had nothing to say.</param>
+/// <param name="Refusal">Why nothing was proposed; null when something was.</param>
+internal readonly record struct Decision(Proposal? Proposal, Problem? Refusal);
+
+/// <summary>How the leader proposes a write: with its idempotency key and fences, and again when its tables have changed.</summary>
+internal static class Proposals
+{
+    /// <summary>
+    /// Requires a definition that no table ever has, so it does nothing and is not kept, unless the request's key is
+    /// known: then it has the outcome that was kept.
+    /// </summary>
+    private static readonly byte[] _question = EntryCodec.EncodeTransaction(new Transaction(
+        [new TableRequirement(SystemTables.Tables, long.MaxValue)], [], [], []));
+
+    /// <summary>Proposes a change.</summary>
+    /// <param name="request">The request.</param>
+    /// <param name="change">What it wants changed.</param>
+    /// <param name="key">The name under which its outcome is kept; null for none.</param>
+    /// <param name="deadline">How long it may take.</param>
+    /// <param name="held">
+    /// Whether the proposal, if this comes to it before it first waits, may wait for <see cref="IProposer.ProposeHeld"/>.
+    /// </param>
+    public static async ValueTask<Decision> DecideAsync(
+        RequestContext request, Change change, IdempotencyTerms? key, Deadline deadline, bool held = false)
+    {
+        var (node, terms) = (request.Node, request.Terms);
+        if (node.Sites is { IsNamed: false } sites)
+        {
+            held = false;
+            if (!await sites.WaitForNameAsync(deadline.Token))
+            {
+                return new Decision(new Proposal.NotLeader(), null);
+            }
+        }
+
+        var isCurrent = false;
+        while (true)
+        {
+            var plan = change.Prepare(request);
+            if (plan.Refusal is { } refusal)
+            {
+                if (isCurrent)
+                {
+                    return new Decision(null, refusal);
+                }
+
+                if (await CatchUpAsync(request, key, deadline) is { } end)
+                {
+                    return end;
+                }
+
+                (isCurrent, held) = (true, false);
+                continue;
+            }
+
+            if (RoomForWrites.Refuse(node, plan.Transaction.Span, change.RemovesMany) is { } full)
+            {
+                // What was done under its key before is still told.
+                return (key is null ? null : await CatchUpAsync(request, key, deadline)) ?? new Decision(null, full);
+            }
+
+            var proposal = await node.Consensus.ProposeAsync(Frame(key, terms, plan.Transaction), terms.Durability, deadline.Token, held);
+            if (proposal is Proposal.TooNew && change.TryOlder())
+            {
+                held = false;
+                continue;
+            }
+
+            if (!IsTableChanged(proposal))
+            {
+                return new Decision(proposal, null);
+            }
+
+            if (deadline.IsOver)
+            {
+                return new Decision(null, new Problem(
+                    ProblemCode.Conflict, "the table's definition kept changing; nothing was done")
+                { Retryable = true });
+            }
+
+            (isCurrent, held) = (true, false);
+        }
+    }
+
+    /// <summary>The name under which an outcome is kept; null when it is not.</summary>
+    public static IdempotencyTerms? KeyOf(RequestContext request, string key, Hash128 hash) =>
+        (request.Caller is { } caller ? caller.NameOutcome(key) : key) is { } name
+            ? new(name, hash, (long)request.Node.Options.IdempotencyKeep.TotalMilliseconds, request.Node.Options.IdempotencyKeys)
+            : null;
+
+    /// <summary>
+    /// Makes sure that this node's rows are no older than the request: a leader that is new may lack what was acknowledged
+    /// by the last one, and must refuse nothing for that reason.
+    /// </summary>
+    /// <returns>The end of the matter; null when the rows are now as new as the request.</returns>
+    private static async ValueTask<Decision?> CatchUpAsync(RequestContext request, IdempotencyTerms? key, Deadline deadline)
+    {
+        var node = request.Node;
+        if (key is not null)
+        {
+            var asked = await node.Consensus.ProposeAsync(
+                EncodeFramed(key, [], _question), Durability.Quorum, deadline.Token);
+            return IsTableChanged(asked) ? null : new Decision(asked, null);
+        }
+
+        if (await node.Gate.ConfirmAsync(deadline.Token) == Passage.Open)
+        {
+            return null;
+        }
+
+        return deadline.IsOver
+            ? new Decision(null, new Problem(ProblemCode.NoLeader, "no leader could be confirmed in time; nothing was done") { Retryable = true })
+            : new Decision(new Proposal.NotLeader(), null);
+    }
+
+    private static bool IsTableChanged(Proposal proposal) =>
+        proposal is Proposal.Done { Outcome: Outcome.Failed { Kind: FailureKind.TableChanged } };
+
+    /// <summary>A transaction with what stands around it, where anything does.</summary>
+    public static ReadOnlyMemory<byte> Frame(IdempotencyTerms? key, CallerTerms terms, ReadOnlyMemory<byte> transaction) =>
+        key is null && terms.Fences.IsEmpty ? transaction : EncodeFramed(key, terms.Fences, transaction.Span);
+
+    private static byte[] EncodeFramed(IdempotencyTerms? key, ImmutableArray<Fence> fences, ReadOnlySpan<byte> transaction) =>
+        EntryCodec.EncodeFramed(key, fences.AsSpan(), transaction);
+}

@@ -1,0 +1,95 @@
+using RaftCluster.Node.Consensus.Telemetry;
+using RaftCluster.Node.Consistency;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>Holds a read until this copy is as fresh as its caller asks.</summary>
+internal static class ReadAdmission
+{
+    /// <summary>Lets a read pass that need not wait for anything.</summary>
+    /// <returns>Whether it passed.</returns>
+    public static bool TryAtOnce(RequestContext request, RowsQuery read)
+    {
+        var node = request.Node;
+        if (request.Terms.Consistency != ReadConsistency.Local || read.Revision is not null || node.Consensus.Leadership.IsRebuilding)
+        {
+            return false;
+        }
+
+        node.Diagnosis.Metrics.Reads.Passed(ReadConsistency.Local);
+        node.Diagnosis.Metrics.Reads.Served(ReadConsistency.Local, node.Freshness.Staleness);
+        return true;
+    }
+
+    /// <summary>Waits at the gate.</summary>
+    public static async ValueTask<Passage> OpenAsync(RequestContext request, RowsQuery read, TimeSpan wait)
+    {
+        var (node, terms) = (request.Node, request.Terms);
+        if (node.Consensus.Leadership.IsRebuilding)
+        {
+            return Passage.NotCaughtUp;
+        }
+
+        using var deadline = Deadline.Start(wait, node.Time);
+        using var ending = deadline.EndWith(node.Health.Ending);
+        using var span = NodeTrace.Begin(Spans.ReadGate);
+        var begun = node.Time.GetTimestamp();
+        var passage = await node.Gate.OpenAsync(terms.ReadTerms, deadline.Token);
+        // After a linearizable gate a revision that is not here has not happened; otherwise it may be on its way.
+        if (passage == Passage.Open && read.Revision is { } revision && terms.Consistency != ReadConsistency.Linearizable)
+        {
+            passage = await node.Gate.WaitForRevisionAsync(revision, deadline.Token);
+        }
+
+        if (span is { IsAllDataRequested: true })
+        {
+            _ = span.SetTag(SpanAttributes.Consistency, Word(terms.Consistency)).SetTag(SpanAttributes.Result, Word(passage));
+        }
+
+        node.Diagnosis.Metrics.Reads.Asked(terms.Consistency, passage, node.Time.GetElapsedTime(begun));
+        return passage;
+    }
+
+    /// <summary>Lets a read pass for which the gate has opened.</summary>
+    /// <returns>Why it can't be answered all the same; null when it can.</returns>
+    public static Problem? Pass(RequestContext request, RowsQuery read)
+    {
+        var (node, consistency) = (request.Node, request.Terms.Consistency);
+        request.IsFresh = consistency == ReadConsistency.Linearizable;
+        node.Diagnosis.Metrics.Reads.Served(consistency, request.IsFresh ? null : node.Freshness.Staleness);
+        return read.Revision > node.Store.Applied.Revision ? NotYet(read) : null;
+    }
+
+    /// <summary>The problem of a read for which the gate stayed shut.</summary>
+    public static Problem Refusal(Passage passage, CallerTerms terms) =>
+        passage == Passage.NoLeader && terms.FallsBackToLeader
+            ? new Problem(ProblemCode.NoLeader, "no leader could be confirmed in time") { Retryable = true }
+            : new Problem(ProblemCode.NotCaughtUp, passage switch
+            {
+                Passage.NoLeader => "no leader could be confirmed in time, so nobody knows how fresh this copy is",
+                _ => "this copy did not become as fresh as asked in time",
+            })
+            { Retryable = true };
+
+    /// <summary>How the contract writes a consistency.</summary>
+    public static string Word(ReadConsistency consistency) => consistency switch
+    {
+        ReadConsistency.Linearizable => "linearizable",
+        ReadConsistency.Session => "session",
+        ReadConsistency.Bounded => "bounded",
+        ReadConsistency.Local => "local",
+        _ => throw new InvariantException($"no text for {consistency}"),
+    };
+
+    private static string Word(Passage passage) => passage switch
+    {
+        Passage.Open => "open",
+        Passage.NotCaughtUp => "not-caught-up",
+        Passage.NoLeader => "no-leader",
+        _ => throw new InvariantException($"no word for {passage}"),
+    };
+
+    private static Problem NotYet(RowsQuery read) =>
+        Problem.Malformed(read.RevisionField, $"revision {read.Revision} has not happened yet");
+}

@@ -1,0 +1,83 @@
+using RaftCluster.Node.Configuration;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>Whether the leader takes a write, as far as room on disks goes.</summary>
+internal static class RoomForWrites
+{
+    private const string ToDo =
+        "give the disk more room; or delete rows and then drop their history (raftctl compact, POST /v1/compact): "
+        + "that still works, and writes go on by themselves once there is room";
+
+    /// <summary>
+    /// The refusal of a write that grows while this node's disk is low, or so many voters' disks are that one more could
+    /// leave no majority with room. One follower whose disk is low among enough others does not hold up the cluster.
+    /// </summary>
+    /// <param name="node">This node, which leads.</param>
+    /// <param name="transaction">What the write is to propose, not framed.</param>
+    /// <param name="removesMany">Whether it may remove more rows than a disk that is not low has room for.</param>
+    /// <returns>Null when it is taken.</returns>
+    public static Problem? Refuse(NodeServices node, ReadOnlySpan<byte> transaction, bool removesMany = false)
+    {
+        var own = node.Space is { } space && space.Look() is { IsLow: true } low
+            ? new FullDisk(space.Node, space.Folder, low.Free, low.Reserve + low.Working)
+            : null;
+        var others = own is null ? node.Consensus.VotersWithoutRoom : [];
+        if (own is null && others.Count == 0 && !removesMany)
+        {
+            return null;
+        }
+
+        if (!Growth.IsIn(transaction))
+        {
+            return own is null && !removesMany ? null : RefuseRemoval(node, transaction);
+        }
+
+        if (own is null && others.Count == 0)
+        {
+            return null;
+        }
+
+        if (own is not null)
+        {
+            return Full(
+                $"the disk of {own.Node}, which leads, has {ByteSize.Show(own.Free)} left for {own.Folder}, below the "
+                + $"{ByteSize.Show(own.Needed!.Value)} that the reserve (--disk-reserve) and rewriting its files need; nothing was done: {ToDo}",
+                [own]);
+        }
+
+        FullDisk[] full = [.. others.Select(voter => new FullDisk(voter.Member.Id, null, voter.Room!.Free, null))];
+        return Full(
+            $"the disks of {string.Join(" and ", full.Select(disk => $"{disk.Node} ({ByteSize.Show(disk.Free)} left)"))} are below their reserves, "
+            + $"which leaves no majority of voters with room; nothing was done: {ToDo}",
+            full);
+    }
+
+    /// <summary>
+    /// What is removed row by row stays as history until that is dropped: more of it at once than there is room for would fill the disk.
+    /// A part of what is left may always go, so that a disk that is low can be cleared.
+    /// </summary>
+    private static Problem? RefuseRemoval(NodeServices node, ReadOnlySpan<byte> transaction)
+    {
+        if (node.Space is not { } space)
+        {
+            return null;
+        }
+
+        var room = space.Look();
+        var free = Math.Max(0, room.Free - node.Store.Unwritten);
+        var most = Math.Max((free - room.Working) / 2, free / 8);
+        using var rows = node.Store.Read();
+        return Growth.Removes(transaction, rows, most) <= most
+            ? null
+            : Full(
+                $"the disk of {space.Node}, which leads, has {ByteSize.Show(room.Free)} left for {space.Folder}: of rows that are removed one by one, "
+                + $"which stay as history until that is dropped, {ByteSize.Show(most)} may go at once; nothing was done: delete less at once, "
+                + "and drop history (raftctl compact, POST /v1/compact) before the next",
+                [new FullDisk(space.Node, space.Folder, room.Free, room.Reserve + room.Working)]);
+    }
+
+    private static Problem Full(string detail, IReadOnlyList<FullDisk> disks) =>
+        new(ProblemCode.DiskFull, detail) { Retryable = true, FullDisks = disks };
+}

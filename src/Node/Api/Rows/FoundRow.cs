@@ -1,0 +1,49 @@
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Sites;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>What the read of one row found.</summary>
+/// <param name="Problem">Why there is nothing to show; null when there is.</param>
+/// <param name="Table">The row's table; null when the read did not come so far.</param>
+/// <param name="Row">The row. It is null without a problem only if the table has no leader: then its copies must be asked.</param>
+/// <param name="Conflicts">How many versions stand beside the one that is shown.</param>
+internal readonly record struct FoundRow(Problem? Problem, Table? Table = null, Row? Row = null, int Conflicts = 0)
+{
+    /// <summary>Reads a row from a view that was taken after the read gate opened.</summary>
+    public static FoundRow Read(RequestContext request, RowsQuery query, IRowReader view, string table, byte[] key)
+    {
+        if (query.CheckHistory(view) is { } compacted)
+        {
+            return new(compacted);
+        }
+
+        var (revision, at) = (view.Position.Revision, query.In(view));
+        if (request.Node.Definitions.Find(view, table, at) is not { } found)
+        {
+            return new(TableChecks.Absent(table) with { Revision = revision });
+        }
+
+        if (found.Definition.Leaderless is not null)
+        {
+            // It was made while this request came here.
+            return new(null, found);
+        }
+
+        var row = view.Get(table, key, at);
+        var problem = row is null
+            ? new Problem(ProblemCode.Absent, "there is no row of this key") { Revision = revision }
+            : Refusals.OfIfMatch(request.Terms, row.Revision, revision);
+        return new(problem, found, row, found.Definition.Sites.IsEmpty ? 0 : CountOthers(view, found, key, at));
+    }
+
+    /// <summary>How many versions stand beside the one that is shown.</summary>
+    public static int CountOthers(IRowReader rows, Table table, ReadOnlySpan<byte> key, long revision)
+    {
+        var place = SharedRows.KeyOf(table.Name, key);
+        return rows.Get(SystemTables.Conflicts, place, revision) is null || rows.Get(SystemTables.Versions, place, revision) is not { } record
+            ? 0
+            : SharedRecord.Read(record.Value).Versions.Versions.Length - 1;
+    }
+}

@@ -1,0 +1,39 @@
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>A put of a row that goes when its lease ends: <c>?ttl=30s</c> makes one for it, <c>?lease=ID</c> names one.</summary>
+internal sealed class LeasedPut(
+    string table, byte[] key, ReadOnlyMemory<byte> value, string? contentType, LeaseTerm lease, Precondition when)
+    : PlainWrite(Encode(table, key, value, contentType, lease, when))
+{
+    /// <inheritdoc/>
+    public override Result Conclude(RequestContext request, Outcome outcome)
+    {
+        switch (outcome)
+        {
+            case Outcome.Transacted { Succeeded: true, Results: [OperationResult.Written written] }:
+                return new Result.Written(outcome.Revision, written.Version, written.Lease);
+            case Outcome.Transacted { Succeeded: false, Results: [OperationResult.Ranged found] }:
+                return new Result.Refused(Refusals.Precondition(
+                    request.Terms, outcome.Revision, found.Rows is [var row] ? row.Revision : 0));
+            default:
+                throw new InvariantException($"no answer for {outcome}");
+        }
+    }
+
+    /// <inheritdoc/>
+    public override string? FieldOf(Outcome.Failed failed) => Refusals.LeaseField(failed);
+
+    private static byte[] Encode(
+        string table, byte[] key, ReadOnlyMemory<byte> value, string? contentType, LeaseTerm lease, Precondition when)
+    {
+        // When the condition does not hold, the row's revision is answered, for which its value need not be read.
+        var found = new Operation.Range(table, key, (byte[])[.. key, 0], Limit: 1, KeysOnly: true);
+        return EntryCodec.EncodeTransaction(new Transaction(
+            [],
+            Condition.From(table, key, when) is { } condition ? [condition] : [],
+            [new Operation.Put(table, key, value, contentType, lease)],
+            [found]));
+    }
+}

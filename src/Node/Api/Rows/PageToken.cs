@@ -1,0 +1,116 @@
+using System.Buffers.Binary;
+using System.Buffers.Text;
+using System.IO.Hashing;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>
+/// Where a page ended: <c>next</c> and <c>after</c>. Pins the revision, so that all pages are of one view, and is
+/// good for the query it came from alone. Opaque; base64url over
+/// <code>
+/// format:u8 (1), revision:i64, query:u64 (its hash), key (to the check), check:48 bits
+/// format:u8 (2), revision:i64, query:u64 (its hash), hash of the key:128 bits, the key's first 1,000 bytes, check:48 bits
+/// </code>
+/// The second is for keys of more than 1,024 bytes, since an address has no room for those; the first is for all others.
+/// all big-endian; the check is the upper part of XxHash3 over what stands before it.
+/// </summary>
+/// <param name="Revision">The revision that every page shows.</param>
+/// <param name="Query">The hash of the query.</param>
+/// <param name="Key">The last key of the page.</param>
+internal readonly record struct PageToken(long Revision, ulong Query, ReadOnlyMemory<byte> Key)
+{
+    private const byte Format = 1;
+    private const byte FormatOfLongKeys = 2;
+    private const int Head = 1 + 8 + 8;
+    private const int Check = 6;
+    private const int Kept = 1000;
+    private const int Longest = Head + FieldLimits.MaximumKeyLength + Check;
+
+    /// <summary>The hash of the key, when <see cref="Key"/> is only its beginning; null otherwise.</summary>
+    public Hash128? KeyHash { get; private init; }
+
+    /// <summary>Whether <see cref="Key"/> is only the beginning of the key.</summary>
+    public bool IsShortened => KeyHash is not null;
+
+    /// <summary>The token with its whole key, which is looked for among the rows; itself when it has that, or when there is no such row.</summary>
+    public PageToken Complete(IRowReader rows, string table)
+    {
+        if (KeyHash is not { } hash)
+        {
+            return this;
+        }
+
+        foreach (var row in rows.Range(table, KeyRange.Prefix(Key), Revision))
+        {
+            if (row.Key.Length > FieldLimits.MaximumKeyLength && HashOf(row.Key.Span) == hash)
+            {
+                return new PageToken(Revision, Query, row.Key);
+            }
+        }
+
+        return this;
+    }
+
+    /// <summary>Reads a token strictly.</summary>
+    public static bool TryParse(string text, out PageToken token)
+    {
+        token = default;
+        Span<byte> bytes = stackalloc byte[Longest + 3];
+        if (text.Length > Base64Url.GetEncodedLength(Longest)
+            || text.AsSpan().ContainsAny(" \t\r\n=")
+            || !Base64Url.IsValid(text)
+            || !Base64Url.TryDecodeFromChars(text, bytes, out var length)
+            || length <= Head + Check
+            || bytes[0] is not (Format or FormatOfLongKeys)
+            || (bytes[0] == FormatOfLongKeys && length != Head + Hash128.Length + Kept + Check))
+        {
+            return false;
+        }
+
+        Span<byte> check = stackalloc byte[8];
+        XxHash3.Hash(bytes[..(length - Check)], check);
+        if (!check[..Check].SequenceEqual(bytes[(length - Check)..length]))
+        {
+            return false;
+        }
+
+        var isShortened = bytes[0] == FormatOfLongKeys;
+        token = new PageToken(
+            BinaryPrimitives.ReadInt64BigEndian(bytes[1..]),
+            BinaryPrimitives.ReadUInt64BigEndian(bytes[9..]),
+            bytes[(isShortened ? Head + Hash128.Length : Head)..(length - Check)].ToArray())
+        {
+            KeyHash = isShortened ? Hash128.Read(bytes[Head..]) : null,
+        };
+        return token.Revision >= 0 && token.ToString() == text;
+    }
+
+    private static Hash128 HashOf(ReadOnlySpan<byte> key)
+    {
+        Span<byte> hash = stackalloc byte[Hash128.Length];
+        XxHash128.Hash(key, hash);
+        return Hash128.Read(hash);
+    }
+
+    /// <inheritdoc/>
+    public override string ToString()
+    {
+        var isLong = IsShortened || Key.Length > FieldLimits.MaximumKeyLength;
+        var key = isLong ? Key[..Kept] : Key;
+        Span<byte> bytes = stackalloc byte[Head + (isLong ? Hash128.Length : 0) + key.Length + Check];
+        bytes[0] = isLong ? FormatOfLongKeys : Format;
+        BinaryPrimitives.WriteInt64BigEndian(bytes[1..], Revision);
+        BinaryPrimitives.WriteUInt64BigEndian(bytes[9..], Query);
+        if (isLong)
+        {
+            (KeyHash ?? HashOf(Key.Span)).Write(bytes[Head..]);
+        }
+
+        key.Span.CopyTo(bytes[^(key.Length + Check)..]);
+        Span<byte> check = stackalloc byte[8];
+        XxHash3.Hash(bytes[..^Check], check);
+        check[..Check].CopyTo(bytes[^Check..]);
+        return Base64Url.EncodeToString(bytes);
+    }
+}

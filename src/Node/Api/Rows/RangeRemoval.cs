@@ -1,0 +1,59 @@
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>
+/// A write that removes the rows of a range, in one revision: few of them one by one, and many together, for which nobody waits and which
+/// needs no room. A cluster that has members of an older version removes many one by one too.
+/// </summary>
+/// <param name="table">The table's name.</param>
+/// <param name="range">The keys.</param>
+internal abstract class RangeRemoval(string table, KeyRange range) : Write
+{
+    /// <summary>So many rows are removed one by one: that holds nobody up, and takes little room.</summary>
+    private const int MostOneByOne = 1_000;
+
+    private bool _isOlder;
+
+    /// <summary>The table's name.</summary>
+    protected string TableName => table;
+
+    /// <summary>The keys.</summary>
+    protected KeyRange Range => range;
+
+    /// <inheritdoc/>
+    public sealed override bool RemovesMany => true;
+
+    /// <summary>What must be true, and what is done besides.</summary>
+    protected abstract Transaction First { get; }
+
+    /// <summary>All of it as every version can apply it.</summary>
+    protected virtual byte[] OneByOne => EntryCodec.EncodeTransaction(
+        First with { Then = First.Then.Add(new Operation.DeleteRange(table, range.Start, range.End)) });
+
+    /// <inheritdoc/>
+    public sealed override Plan Prepare(RequestContext request) =>
+        Plan.Propose(!_isOlder && Measure(request.Node.Store, table, range) is { } known ? EntryCodec.EncodeTransaction(new Clearing(First, table, range, known)) : OneByOne);
+
+    /// <inheritdoc/>
+    public sealed override bool TryOlder() => !_isOlder && (_isOlder = true);
+
+    /// <summary>How much a range holds; null when that is little, so that its rows are removed one by one.</summary>
+    internal static KnownSize? Measure(IStateMachine store, string table, KeyRange range)
+    {
+        KnownSize counted;
+        using (var rows = store.Read())
+        {
+            if (rows.SizeOf(table, range, MostOneByOne + 1).Rows <= MostOneByOne)
+            {
+                return null;
+            }
+
+            counted = new KnownSize(rows.Position.Revision, rows.SizeOf(table, range));
+        }
+
+        // Counting took a while: what was written meanwhile is added here, and not where others wait for it.
+        using var newer = store.Read();
+        return new KnownSize(newer.Position.Revision, newer.SizeOf(table, range, known: counted));
+    }
+}

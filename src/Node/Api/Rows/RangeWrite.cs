@@ -1,0 +1,32 @@
+using System.Text;
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>Removes the rows of a range.</summary>
+internal sealed class RangeWrite(string table, KeyRange range) : RangeRemoval(table, range)
+{
+    /// <summary>A table that somebody defined must be there.</summary>
+    protected override Transaction First => TableName == TableNames.KeyValue
+        ? new Transaction([], [], [], [])
+        : new Transaction(
+            [],
+            [Condition.OnNumber(SystemTables.Tables, Encoding.UTF8.GetBytes(TableName), ConditionSubject.Exists, Comparison.Equal, 1)],
+            [],
+            []);
+
+    protected override byte[] OneByOne => TableName == TableNames.KeyValue
+        ? EntryCodec.EncodeTransaction(new Command.DeleteRange(TableName, Range.Start, Range.End))
+        : base.OneByOne;
+
+    public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
+    {
+        Outcome.Deleted deleted => new Result.RangeDeleted(deleted.Revision, deleted.Count),
+        Outcome.Transacted { Succeeded: false } none =>
+            new Result.Refused(TableChecks.Absent(TableName) with { Revision = none.Revision }),
+        Outcome.Transacted { Results: [OperationResult.RangeDeleted deleted] } transacted =>
+            new Result.RangeDeleted(transacted.Revision, deleted.Count),
+        _ => throw new InvariantException($"no answer for {outcome}"),
+    };
+}

@@ -1,0 +1,30 @@
+using System.Text.Json;
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>Merges JSON into a row (RFC 7396).</summary>
+internal sealed class RowPatch(string table, byte[] key, JsonElement json) : TableWrite(table)
+{
+    /// <inheritdoc/>
+    protected override Plan Prepare(RequestContext request, Table found, Moment moment) =>
+        PatchInput.Read(found.Definition, json, out var patch) is { } fault
+            ? Plan.Refuse(Refusals.OfInput(fault))
+            : Propose(
+                found,
+                key,
+                [Condition.From(found.Name, key, request.Terms.When)],
+                new Operation.Patch(found.Name, key, patch, MustExist: true, KeepNulls: !found.Definition.IsFree));
+
+    /// <inheritdoc/>
+    public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
+    {
+        Outcome.Transacted { Succeeded: true, Results: [OperationResult.Patched { Found: true } patched] } done =>
+            new Result.Written(done.Revision, patched.Version),
+        Outcome.Transacted { Succeeded: true } absent => new Result.Refused(Refusals.Absent(absent.Revision)),
+        Outcome.Transacted { Succeeded: false } refused =>
+            new Result.Refused(Refusals.Precondition(request.Terms, refused.Revision, Standing(refused))),
+        _ => throw new InvariantException($"no answer for {outcome}"),
+    };
+}

@@ -1,0 +1,53 @@
+using System.Text;
+using System.Text.Json;
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>Puts a JSON row under a key that is made: the revision, or a UUID of the leader.</summary>
+internal sealed class RowPost(string table, JsonElement json, LeaseTerm lease) : TableWrite(table)
+{
+    /// <inheritdoc/>
+    protected override Plan Prepare(RequestContext request, Table found, Moment moment)
+    {
+        if (RowInput.Read(found.Definition, json, moment, out var row) is { } fault)
+        {
+            return Plan.Refuse(Refusals.OfInput(fault));
+        }
+
+        var isRevision = found.Definition.Key == TableKey.Revision;
+        var key = isRevision ? [] : Encoding.ASCII.GetBytes(moment.NewUuid());
+        return CheckLength(request, row) is { } tooLong
+            ? Plan.Refuse(tooLong)
+            : Propose(found, key, [], new Operation.Put(found.Name, key, row, SystemTables.ContentType, lease, isRevision));
+    }
+
+    /// <inheritdoc/>
+    public override Result Conclude(RequestContext request, Outcome outcome) => Inserted(TableName, outcome);
+
+    /// <inheritdoc/>
+    public override string? FieldOf(Outcome.Failed failed) => Refusals.LeaseField(failed);
+
+    /// <summary>The result, with the key that was made.</summary>
+    public static Result Inserted(string table, Outcome outcome) => outcome is Outcome.Transacted { Results: [OperationResult.Written written] }
+        ? new Result.Inserted(table, Encoding.ASCII.GetString(written.Key.Span), outcome.Revision, written.Version, written.Lease)
+        : throw new InvariantException($"no answer for {outcome}");
+}
+
+/// <summary>Puts bytes of any kind under a UUID of the leader.</summary>
+internal sealed class ValuePost(string table, byte[] value, string? contentType, LeaseTerm lease) : TableWrite(table)
+{
+    /// <inheritdoc/>
+    protected override Plan Prepare(RequestContext request, Table found, Moment moment)
+    {
+        var key = Encoding.ASCII.GetBytes(moment.NewUuid());
+        return Propose(found, key, [], new Operation.Put(found.Name, key, value, contentType, lease));
+    }
+
+    /// <inheritdoc/>
+    public override Result Conclude(RequestContext request, Outcome outcome) => RowPost.Inserted(TableName, outcome);
+
+    /// <inheritdoc/>
+    public override string? FieldOf(Outcome.Failed failed) => Refusals.LeaseField(failed);
+}

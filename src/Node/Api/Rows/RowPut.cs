@@ -1,0 +1,56 @@
+using System.Text.Json;
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>Puts a JSON row under a key that the caller gives.</summary>
+internal sealed class RowPut(string table, byte[] key, JsonElement json, LeaseTerm lease) : TableWrite(table)
+{
+    /// <inheritdoc/>
+    protected override Plan Prepare(RequestContext request, Table found, Moment moment)
+    {
+        if (RowInput.Read(found.Definition, json, moment, out var row) is { } fault)
+        {
+            return Plan.Refuse(Refusals.OfInput(fault));
+        }
+
+        if (CheckLength(request, row) is { } refused)
+        {
+            return Plan.Refuse(refused);
+        }
+
+        // Where the cluster makes the keys, a row that is not there can't be put.
+        var made = found.Definition.Key == TableKey.Revision
+            ? Condition.From(found.Name, key, Precondition.Exists)
+            : null;
+        return Propose(
+            found,
+            key,
+            [made, Condition.From(found.Name, key, request.Terms.When)],
+            new Operation.Put(found.Name, key, row, SystemTables.ContentType, lease));
+    }
+
+    /// <inheritdoc/>
+    public override Result Conclude(RequestContext request, Outcome outcome)
+    {
+        switch (outcome)
+        {
+            case Outcome.Transacted { Succeeded: true, Results: [OperationResult.Written written] } put:
+                return new Result.Written(put.Revision, written.Version, written.Lease);
+            case Outcome.Transacted { Succeeded: false } refused:
+                var standing = Standing(refused);
+                return new Result.Refused(request.Terms.When.Accepts(standing)
+                    ? new Problem(ProblemCode.Absent, "there is no row of this key, and the table makes its keys itself: POST the row")
+                    {
+                        Revision = refused.Revision,
+                    }
+                    : Refusals.Precondition(request.Terms, refused.Revision, standing));
+            default:
+                throw new InvariantException($"no answer for {outcome}");
+        }
+    }
+
+    /// <inheritdoc/>
+    public override string? FieldOf(Outcome.Failed failed) => Refusals.LeaseField(failed);
+}

@@ -1,0 +1,31 @@
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>
+/// A put whose media type nobody stated: <c>curl -d</c> then calls every body a form. A row that has a type keeps it.
+/// </summary>
+/// <param name="table">The row's table.</param>
+/// <param name="key">Its key.</param>
+/// <param name="put">Makes the put with a type.</param>
+internal sealed class UntypedPut(string table, byte[] key, Func<string, Write> put) : Write
+{
+    /// <summary>What curl says.</summary>
+    public const string Form = "application/x-www-form-urlencoded";
+
+    private Write _put = put(Form);
+
+    /// <inheritdoc/>
+    public override Plan Prepare(RequestContext request)
+    {
+        using var rows = request.Node.Store.Read();
+        _put = put(rows.Get(table, key, rows.Position.Revision)?.ContentType ?? Form);
+        return _put.Prepare(request);
+    }
+
+    /// <inheritdoc/>
+    public override Result Conclude(RequestContext request, Outcome outcome) => _put.Conclude(request, outcome);
+
+    /// <inheritdoc/>
+    public override string? FieldOf(Outcome.Failed failed) => _put.FieldOf(failed);
+}

@@ -1,0 +1,33 @@
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>A read of rows, as far as the read gate and the history need to know it.</summary>
+internal class RowsQuery
+{
+    /// <summary>The revision to read at; null for the newest.</summary>
+    public long? Revision { get; init; }
+
+    /// <summary>What <see cref="Revision"/> was called in the request.</summary>
+    public string RevisionField { get; init; } = "rev";
+
+    /// <summary>The revision to read at in this view.</summary>
+    public long In(IRowReader view) => Revision ?? view.Position.Revision;
+
+    /// <summary>How much a table holds; null at an earlier revision than the view's, of which nobody counted it.</summary>
+    public TableSize? SizeIn(IRowReader view, string table) =>
+        In(view) == view.Position.Revision ? view.SizeOf(table) : null;
+
+    /// <summary>Refuses a revision whose history was dropped.</summary>
+    public Problem? CheckHistory(IRowReader view) =>
+        In(view) >= view.OldestRevision
+            ? null
+            : new Problem(
+                ProblemCode.Compacted,
+                $"revision {In(view)} was compacted; the oldest that can be read is {view.OldestRevision}",
+                RevisionField)
+            {
+                OldestRevision = view.OldestRevision,
+                Revision = view.Position.Revision,
+            };
+}

@@ -1,0 +1,22 @@
+using System.Text;
+using RaftCluster.Node.Sites;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>Ends the link to a site.</summary>
+/// <param name="name">The site.</param>
+internal sealed class SiteRemoval(string name)
+    : PlainWrite(EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Delete(SystemTables.Sites, Encoding.UTF8.GetBytes(name)), LocalSite.DropStaged(name))))
+{
+    /// <inheritdoc/>
+    public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
+    {
+        Outcome.Transacted { Results: [OperationResult.Deleted { Existed: true }, _] } done => new Result.Deleted(done.Revision),
+        Outcome.Transacted absent => new Result.Refused(Absent(name) with { Revision = absent.Revision }),
+        _ => throw new InvariantException($"no answer for {outcome}"),
+    };
+
+    /// <summary>There is no such site.</summary>
+    public static Problem Absent(string name) => new(ProblemCode.Absent, $"there is no site '{name}': 'raftctl site list' shows them", "name");
+}

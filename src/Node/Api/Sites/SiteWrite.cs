@@ -1,0 +1,55 @@
+using System.Collections.Immutable;
+using RaftCluster.Node.Sites;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>Names this cluster, or says where another site is.</summary>
+/// <param name="name">The site.</param>
+/// <param name="urls">The HTTP APIs of its nodes; none for this cluster's own name.</param>
+internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
+{
+    private const int MostSites = 8;
+
+    /// <inheritdoc/>
+    public override Plan Prepare(RequestContext request)
+    {
+        using var rows = request.Node.Store.Read();
+        var (own, others) = SiteRow.ReadAll(rows);
+        var known = others.FirstOrDefault(other => other.Name == name);
+        if (urls.IsEmpty ? known is not null : own?.Name == name)
+        {
+            return Plan.Refuse(new Problem(ProblemCode.Conflict, urls.IsEmpty
+                ? $"{name} is another site already; nothing was done"
+                : $"{name} is this cluster's own name; nothing was done"));
+        }
+
+        if (urls.IsEmpty && own is not null && own.Name != name && (!others.IsEmpty || SharedChanges.Tables(rows, request.Node.Definitions).Any()))
+        {
+            return Plan.Refuse(new Problem(ProblemCode.Conflict, $"this site is known to others as {own.Name}: unshare its tables and remove them first; nothing was done"));
+        }
+
+        if (!urls.IsEmpty && known is null && others.Length >= MostSites - 1)
+        {
+            return Plan.Refuse(new Problem(ProblemCode.Conflict, $"at most {MostSites} sites are linked, this one among them; nothing was done"));
+        }
+
+        // The link may move its position meanwhile. To set it back does no harm: changes that come twice change nothing.
+        var put = urls.IsEmpty
+            ? OwnSite.For(name, request.Node.Options.ClusterId, own).ToPut()
+            : ((known ?? new SiteRow(urls, 0, [])) with { Name = name, Urls = urls }).ToPut();
+        return Plan.Propose(EntryCodec.EncodeTransactionOf(EntryFormats.OfLeaderless, Transaction.Of(put)));
+    }
+
+    /// <inheritdoc/>
+    public override Result Conclude(RequestContext request, Outcome outcome)
+    {
+        if (outcome is not Outcome.Transacted { Results: [OperationResult.Written written] } done)
+        {
+            throw new InvariantException($"no answer for {outcome}");
+        }
+
+        request.Node.Sites?.Wake();
+        return new Result.Written(done.Revision, written.Version);
+    }
+}

@@ -1,0 +1,53 @@
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>The problems of a request that names a table.</summary>
+internal static class TableChecks
+{
+    /// <summary>Whether a name is one that a table can have.</summary>
+    public static Problem? Check(string field, string table) =>
+        SystemTables.IsSystem(table) || TableNames.IsValid(table)
+            ? null
+            : Problem.Malformed(field, $"{field} is no name of a table: {TableNames.Form}");
+
+    /// <summary>Whether a table is one that callers may write.</summary>
+    public static Problem? CheckWritable(string field, string table) =>
+        SystemTables.IsSystem(table)
+            ? Problem.Malformed(field, $"{table} is the cluster's own table: it can be read, not written")
+            : null;
+
+    /// <summary>What is answered when there is no such table.</summary>
+    public static Problem Absent(string table, string? field = null) =>
+        new(ProblemCode.TableAbsent, $"there is no table '{table}'", field);
+
+    /// <summary>The problem of a transaction, a batch or a lock that names such a table.</summary>
+    /// <param name="table">Its name.</param>
+    /// <param name="field">Where the request names it.</param>
+    public static Problem NeedsLeader(string table, string field) => Problem.Malformed(
+        field,
+        $"{table} has no leader, which transactions, batches, locks and the change feed need: read and write its rows one by one at "
+        + $"/v1/tables/{table}/rows/KEY, or use a table with a leader; nothing was done");
+
+    /// <summary>The table's definition as this node has it; null for none.</summary>
+    public static TableDefinition? Stored(RequestContext request, string table)
+    {
+        using var rows = request.Node.Store.Read();
+        return request.Node.Definitions.FindWhole(rows, table, rows.Position.Revision)?.Definition;
+    }
+
+    /// <summary>Refuses to remove a table that is built in or shared.</summary>
+    public static Problem? CheckRemovable(RequestContext request, string table)
+    {
+        if (table == TableNames.KeyValue)
+        {
+            return new Problem(ProblemCode.TableConflict, "kv is built in and can't be removed; a PUT of {} takes its quota away", "table");
+        }
+
+        using var rows = request.Node.Store.Read();
+        return request.Node.Definitions.Find(rows, table, rows.Position.Revision) is { Definition.Sites.IsEmpty: false }
+            ? new Problem(ProblemCode.TableConflict, $"{table} is shared, and its rows would go at all sites: 'raftctl table unshare {table}' first", "table")
+            : null;
+    }
+}

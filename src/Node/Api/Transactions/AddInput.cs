@@ -1,0 +1,76 @@
+using System.Text.Json;
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary><c>{"op":"add","key":"a","by":1}</c>.</summary>
+internal sealed class AddInput(OperationHead head, Operation.Add stated) : OperationInput(head)
+{
+    /// <inheritdoc/>
+    public override Operation Stated => stated;
+
+    /// <summary>Takes its members.</summary>
+    public static AddInput Read(ObjectReader reader, OperationHead head)
+    {
+        var key = reader.RequiredKey(head.Table);
+        var column = reader.Text("column");
+        var amount = ReadAmount(reader);
+        if (column is null && TableNames.HasObjects(head.Table))
+        {
+            reader.Fail("column", "is missing: a row has several");
+        }
+
+        if (column is not null && Column.CheckName(column) is { } wrong)
+        {
+            reader.Fail("column", wrong);
+        }
+
+        return new(head, new Operation.Add(head.Table, key, column, amount));
+    }
+
+    /// <inheritdoc/>
+    public override Fault? Bind(Table table, Moment moment, out Operation bound)
+    {
+        bound = stated;
+        if (stated.Column is not { } column || table.Definition.IsFree)
+        {
+            return null;
+        }
+
+        bound = stated with { MustExist = !table.Definition.MayHaveOnly(column), Missing = table.Definition.EarlierOf(column) };
+        return CheckSummand(table.Definition, column);
+    }
+
+    /// <inheritdoc/>
+    public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, Func<string, RowForm> formOf)
+    {
+        var added = (OperationResult.Added)result;
+        json.WritePropertyName("value");
+        json.WriteRawValue(added.Value.Span, skipInputValidation: true);
+        WriteVersion(json, revision, added.Version);
+    }
+
+    private static byte[] ReadAmount(ObjectReader reader)
+    {
+        if (reader.Take("by") is not { } by)
+        {
+            return "1"u8.ToArray();
+        }
+
+        if (by.ValueKind != JsonValueKind.Number)
+        {
+            reader.Fail("by", $"is {ColumnTypes.Describe(by)}: a number is expected");
+        }
+
+        return JsonText.Of(by);
+    }
+
+    private static Fault? CheckSummand(TableDefinition definition, string column)
+    {
+        var at = definition.PlaceOf(column);
+        return at < 0 ? definition.Unknown(column) with { Place = "column" }
+            : definition.Columns[at].Type is ColumnType.Number or ColumnType.Any ? null
+            : new Fault("column", $"'{column}' is of type {definition.Columns[at].Type.Name()}: nothing can be added to it");
+    }
+}

@@ -1,0 +1,36 @@
+using System.Text.Json;
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary><c>{"op":"append","key":"a","value":"…"}</c>.</summary>
+internal sealed class AppendInput(OperationHead head, Operation.Append stated) : OperationInput(head)
+{
+    /// <inheritdoc/>
+    public override Operation Stated => stated;
+
+    /// <summary>Takes its members.</summary>
+    public static AppendInput Read(ObjectReader reader, OperationHead head)
+    {
+        if (TableNames.HasObjects(head.Table))
+        {
+            reader.Fail("table", "has JSON objects for rows: patch changes those, and append is for kv");
+        }
+
+        var key = reader.RequiredKey(head.Table);
+        var value = OpaqueValue.Read(reader, head.LongestValue);
+        var contentType = reader.Text("contentType");
+        if (contentType is not null && MediaTypes.Check(contentType) is { } wrong)
+        {
+            reader.Fail("contentType", wrong);
+        }
+
+        var longest = Math.Min(head.LongestValue, Transaction.MaximumMadeValueLength);
+        return new(head, new Operation.Append(head.Table, key, value, contentType, longest));
+    }
+
+    /// <inheritdoc/>
+    public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, Func<string, RowForm> formOf) =>
+        WriteVersion(json, revision, ((OperationResult.Written)result).Version);
+}

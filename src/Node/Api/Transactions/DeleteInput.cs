@@ -1,0 +1,20 @@
+using System.Text.Json;
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary><c>{"op":"delete","key":"a"}</c>.</summary>
+internal sealed class DeleteInput(OperationHead head, Operation.Delete stated) : OperationInput(head)
+{
+    /// <inheritdoc/>
+    public override Operation Stated => stated;
+
+    /// <summary>Takes its members.</summary>
+    public static DeleteInput Read(ObjectReader reader, OperationHead head) =>
+        new(head, new Operation.Delete(head.Table, reader.RequiredKey(head.Table)));
+
+    /// <inheritdoc/>
+    public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, Func<string, RowForm> formOf) =>
+        json.WriteBoolean("deleted", ((OperationResult.Deleted)result).Existed);
+}

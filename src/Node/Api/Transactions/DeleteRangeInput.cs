@@ -1,0 +1,29 @@
+using System.Text.Json;
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary><c>{"op":"deleteRange","prefix":"a/"}</c>.</summary>
+internal sealed class DeleteRangeInput(OperationHead head, Operation.DeleteRange stated) : OperationInput(head)
+{
+    /// <inheritdoc/>
+    public override Operation Stated => stated;
+
+    /// <summary>Takes its members.</summary>
+    public static DeleteRangeInput Read(ObjectReader reader, OperationHead head)
+    {
+        var range = reader.Range(head.Table);
+        var all = reader.Switch("all");
+        if (!all && range.Start.IsEmpty && range.End.IsEmpty)
+        {
+            reader.Fail("", "names every row: to remove them all, say \"all\":true");
+        }
+
+        return new(head, new Operation.DeleteRange(head.Table, range.Start, range.End));
+    }
+
+    /// <inheritdoc/>
+    public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, Func<string, RowForm> formOf) =>
+        json.WriteNumber("deleted", ((OperationResult.RangeDeleted)result).Count);
+}

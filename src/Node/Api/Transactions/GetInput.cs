@@ -1,0 +1,30 @@
+using System.Text.Json;
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary><c>{"op":"get","key":"a"}</c>.</summary>
+internal sealed class GetInput(OperationHead head, Operation.Get stated) : OperationInput(head)
+{
+    /// <inheritdoc/>
+    public override Operation Stated => stated;
+
+    /// <summary>Takes its members.</summary>
+    public static GetInput Read(ObjectReader reader, OperationHead head) =>
+        new(head, new Operation.Get(head.Table, reader.RequiredKey(head.Table)));
+
+    /// <inheritdoc/>
+    public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, Func<string, RowForm> formOf)
+    {
+        json.WritePropertyName("row");
+        if (((OperationResult.Got)result).Row is { } row)
+        {
+            ItemWriter.Write(json, row, formOf(Table), keysOnly: false);
+        }
+        else
+        {
+            json.WriteNullValue();
+        }
+    }
+}

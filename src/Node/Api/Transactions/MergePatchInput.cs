@@ -1,0 +1,35 @@
+using System.Text.Json;
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary><c>{"op":"patch","key":"a","value":{…}}</c>.</summary>
+internal sealed class MergePatchInput(OperationHead head, Operation.Patch stated, JsonElement value) : OperationInput(head)
+{
+    /// <inheritdoc/>
+    public override Operation Stated => stated;
+
+    /// <summary>Takes its members.</summary>
+    public static MergePatchInput Read(ObjectReader reader, OperationHead head) =>
+        new(head, new Operation.Patch(head.Table, reader.RequiredKey(head.Table), default, MustExist: false), reader.Required("value"));
+
+    /// <inheritdoc/>
+    public override Fault? Bind(Table table, Moment moment, out Operation bound)
+    {
+        var fault = PatchInput.Read(table.Definition, value, out var patch);
+        bound = stated with { Value = patch, KeepNulls = !table.Definition.IsFree };
+        return fault?.In("value");
+    }
+
+    /// <inheritdoc/>
+    public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, Func<string, RowForm> formOf)
+    {
+        var patched = (OperationResult.Patched)result;
+        json.WriteBoolean("found", patched.Found);
+        if (patched.Found)
+        {
+            WriteVersion(json, revision, patched.Version);
+        }
+    }
+}

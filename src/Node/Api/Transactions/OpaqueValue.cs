@@ -1,0 +1,45 @@
+using System.Globalization;
+using RaftCluster.Node.Tables;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>A value of kv in JSON: text in <c>value</c>, or any bytes as base64 in <c>value64</c>.</summary>
+internal static class OpaqueValue
+{
+    /// <summary>Takes the value, which must be there.</summary>
+    public static byte[] Read(ObjectReader reader)
+    {
+        if (reader.Has("value64"))
+        {
+            if (reader.Has("value"))
+            {
+                reader.Fail("value64", "is stated beside value: one or the other");
+            }
+
+            return reader.Base64("value64") ?? [];
+        }
+
+        if (!reader.Has("value"))
+        {
+            reader.Fail("value", "is missing");
+        }
+
+        return reader.Utf8("value") ?? [];
+    }
+
+    /// <summary>Takes a value that is to be stored, within the node's limit.</summary>
+    public static byte[] Read(ObjectReader reader, int longest)
+    {
+        var value = Read(reader);
+        if (value.Length > longest)
+        {
+            reader.Fail(TooLong(longest));
+        }
+
+        return value;
+    }
+
+    /// <summary>The fault of a value beyond the node's limit.</summary>
+    public static Fault TooLong(int longest) =>
+        new("value", string.Create(CultureInfo.InvariantCulture, $"has more than {longest} bytes"), FaultKind.TooLong);
+}

@@ -1,0 +1,104 @@
+using System.Text;
+using System.Text.Json;
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary><c>{"op":"put","key":"a","value":"…"}</c>. Without a key the cluster makes one.</summary>
+internal sealed class PutInput(OperationHead head, Operation.Put stated, JsonElement? row) : OperationInput(head)
+{
+    /// <inheritdoc/>
+    public override Operation Stated => stated;
+
+    /// <inheritdoc/>
+    public override bool MakesKey => stated.Key.IsEmpty;
+
+    /// <inheritdoc/>
+    public override LeaseTerm Lease => stated.Lease;
+
+    /// <summary>Takes its members.</summary>
+    public static PutInput Read(ObjectReader reader, OperationHead head)
+    {
+        var lease = ReadLease(reader);
+        var key = reader.Key("key", head.Table);
+        if (TableNames.HasObjects(head.Table))
+        {
+            return new(head, new Operation.Put(head.Table, key, default, SystemTables.ContentType, lease), reader.Required("value"));
+        }
+
+        var value = OpaqueValue.Read(reader, head.LongestValue);
+        var contentType = reader.Text("contentType");
+        if (contentType is not null && MediaTypes.Check(contentType) is { } wrong)
+        {
+            reader.Fail("contentType", wrong);
+        }
+
+        return new(head, new Operation.Put(head.Table, key, value, contentType, lease), row: null);
+    }
+
+    /// <inheritdoc/>
+    public override Fault? Bind(Table table, Moment moment, out Operation bound)
+    {
+        bound = stated;
+        if (row is null)
+        {
+            bound = MakesKey ? stated with { Key = NewKey(moment) } : stated;
+            return null;
+        }
+
+        var isRevision = table.Definition.Key == TableKey.Revision;
+        if (isRevision && !MakesKey)
+        {
+            return new Fault("key", $"can't be given: {table.Name} makes its keys itself; to change a row, patch it");
+        }
+
+        if (RowInput.Read(table.Definition, row.Value, moment, out var value) is { } fault)
+        {
+            return fault.In("value");
+        }
+
+        bound = stated with { Key = MakesKey && !isRevision ? NewKey(moment) : stated.Key, Value = value, KeyIsRevision = isRevision };
+        return value.Length <= Head.LongestValue ? null : OpaqueValue.TooLong(Head.LongestValue);
+    }
+
+    /// <inheritdoc/>
+    public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, Func<string, RowForm> formOf)
+    {
+        var written = (OperationResult.Written)result;
+        WriteVersion(json, revision, written.Version);
+        if (MakesKey)
+        {
+            json.WriteString("key", written.Key.Span);
+        }
+
+        if (written.Lease > 0)
+        {
+            ExactJson.WriteId(json, "lease", written.Lease);
+        }
+    }
+
+    private static byte[] NewKey(Moment moment) => Encoding.ASCII.GetBytes(moment.NewUuid());
+
+    private static LeaseTerm ReadLease(ObjectReader reader)
+    {
+        var ttl = reader.Text("ttl");
+        var id = reader.Lease("lease");
+        if (ttl is not null && id is not null)
+        {
+            reader.Fail("lease", "is stated beside ttl: a new lease or one that is there?");
+        }
+
+        if (ttl is null)
+        {
+            return new LeaseTerm(id ?? 0, 0);
+        }
+
+        if (LeaseChecks.ReadTtl(ttl, out var milliseconds) is { } wrong)
+        {
+            reader.Fail("ttl", wrong.Detail.StartsWith("ttl ", StringComparison.Ordinal) ? wrong.Detail[4..] : wrong.Detail);
+        }
+
+        return new LeaseTerm(0, milliseconds);
+    }
+}

@@ -1,0 +1,47 @@
+using System.Text.Json;
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary><c>{"op":"range","prefix":"a/","limit":10}</c>.</summary>
+internal sealed class RangeInput(OperationHead head, Operation.Range stated) : OperationInput(head)
+{
+    /// <inheritdoc/>
+    public override Operation Stated => stated;
+
+    /// <summary>Takes its members.</summary>
+    public static RangeInput Read(ObjectReader reader, OperationHead head)
+    {
+        var range = reader.Range(head.Table);
+        var limit = (int)(reader.Whole("limit", 1, Operation.Range.MaximumLimit) ?? Operation.Range.MaximumLimit);
+        var (keys, count) = (reader.Switch("keys"), reader.Switch("count"));
+        var order = reader.Text("order");
+        if (order is not (null or "asc" or "desc"))
+        {
+            reader.Fail("order", "is asc or desc");
+        }
+
+        return new(head, new Operation.Range(head.Table, range.Start, range.End, limit, keys, count, order == "desc"));
+    }
+
+    /// <inheritdoc/>
+    public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, Func<string, RowForm> formOf)
+    {
+        var ranged = (OperationResult.Ranged)result;
+        if (!stated.CountOnly)
+        {
+            var form = formOf(stated.Table);
+            json.WriteStartArray("items");
+            foreach (var row in ranged.Rows)
+            {
+                ItemWriter.Write(json, row, form, stated.KeysOnly);
+            }
+
+            json.WriteEndArray();
+        }
+
+        json.WriteNumber("count", ranged.Count);
+        json.WriteBoolean("more", ranged.More);
+    }
+}

@@ -1,0 +1,55 @@
+using RaftCluster.Node.Consistency;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>Answers a transaction that only reads from one view of the rows.</summary>
+internal static class TransactionQuery
+{
+    // What an idempotency key is good for: through the log, so that the answer is kept, goes what is as small as a write.
+    private const int MostRowsKept = 256;
+    private const int MostBytesKept = 64 << 10;
+
+    /// <summary>
+    /// Whether a transaction is answered so. Under an idempotency key a small answer is kept in the log, and given again when the request
+    /// comes again; a large one is read anew, which does no harm.
+    /// </summary>
+    public static bool IsOne(RequestContext request, TransactionInput input)
+    {
+        if (!input.OnlyReads || request.Terms.IdempotencyKey is null)
+        {
+            return input.OnlyReads;
+        }
+
+        using var rows = request.Node.Store.Read();
+        if (TransactionWrite.Bind(request, input, rows, out var transaction) is not null)
+        {
+            return false;
+        }
+
+        var read = new ReadTransaction(transaction, request.Terms.Fences, rows);
+        return read.Steps().Any(_ => read.Walked > MostRowsKept || read.Bytes > MostBytesKept);
+    }
+
+    /// <summary>Does it, and lets others go first when it takes long.</summary>
+    public static async ValueTask<Result> RunAsync(RequestContext request, TransactionInput input, IRowReader view, Pace pace)
+    {
+        if (TransactionWrite.Bind(request, input, view, out var transaction) is { } problem)
+        {
+            return new Result.Refused(problem);
+        }
+
+        var read = new ReadTransaction(transaction, request.Terms.Fences, view);
+        foreach (var _ in read.Steps())
+        {
+            if (pace.IsLate)
+            {
+                await pace.GoOnAsync(request.Aborted);
+            }
+        }
+
+        return read.Outcome is Outcome.Transacted transacted
+            ? new Result.Transacted(input, transacted)
+            : new Result.Refused(Refusals.Of(read.Outcome, new TransactionWrite(input), request.Terms, request.Caller)!);
+    }
+}

@@ -1,0 +1,81 @@
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>A transaction that goes through the log.</summary>
+internal sealed class TransactionWrite(TransactionInput input) : Write
+{
+    private bool _isOlder;
+
+    /// <inheritdoc/>
+    public override Plan Prepare(RequestContext request)
+    {
+        using var rows = request.Node.Store.Read();
+        return Bind(request, input, rows, out var transaction) is { } problem ? Plan.Refuse(problem)
+            : Plan.Propose(!_isOlder && Clear(request, transaction) is { } clearing ? EntryCodec.EncodeTransaction(clearing) : EntryCodec.EncodeTransaction(transaction));
+    }
+
+    /// <inheritdoc/>
+    public override bool TryOlder() => !_isOlder && (_isOlder = true);
+
+    /// <summary>The same as a clearing, when many rows are removed at its end: nobody waits for these then. Null for all others.</summary>
+    private static Clearing? Clear(RequestContext request, Transaction transaction)
+    {
+        if (transaction.Then is not [.. var first, Operation.DeleteRange last] || !first.All(operation => operation is Operation.Get or Operation.Range))
+        {
+            return null;
+        }
+
+        var range = new KeyRange(last.Start, last.End);
+        return RangeRemoval.Measure(request.Node.Store, last.Table, range) is { } known
+            ? new Clearing(transaction with { Then = [.. first] }, last.Table, range, known)
+            : null;
+    }
+
+    /// <summary>Binds a transaction to its tables as they stand here, and to this moment.</summary>
+    public static Plan Prepare(RequestContext request, TransactionInput input)
+    {
+        using var rows = request.Node.Store.Read();
+        return Bind(request, input, rows, out var transaction) is { } problem
+            ? Plan.Refuse(problem)
+            : Plan.Propose(EntryCodec.EncodeTransaction(transaction));
+    }
+
+    /// <summary>Binds a transaction to its tables as they stand in a view of the rows, and to this moment.</summary>
+    public static Problem? Bind(RequestContext request, TransactionInput input, IRowReader rows, out Transaction transaction)
+    {
+        transaction = Transaction.Of();
+        var tables = new Dictionary<string, Table>(StringComparer.Ordinal);
+        foreach (var (name, place) in input.Tables())
+        {
+            if (request.Node.Definitions.Find(rows, name, rows.Position.Revision) is not { } table)
+            {
+                return TableChecks.Absent(name, $"{place}.table") with { Revision = rows.Position.Revision };
+            }
+
+            if (table.Definition.Leaderless is not null)
+            {
+                return TableChecks.NeedsLeader(name, $"{place}.table");
+            }
+
+            tables.Add(name, table);
+        }
+
+        return input.Bind(tables, new Moment(request.Node.Consensus.Clock.GetUtcNow()), out transaction) is { } fault ? Refusals.OfInput(fault) : null;
+    }
+
+    /// <inheritdoc/>
+    public override Result Conclude(RequestContext request, Outcome outcome) =>
+        new Result.Transacted(input, outcome as Outcome.Transacted ?? throw new InvariantException($"no answer for {outcome}"));
+
+    /// <inheritdoc/>
+    public override string? FieldOf(Outcome.Failed failed) => FieldOf(failed, input);
+
+    /// <summary>Where the operation that failed stands in the request; null when none did.</summary>
+    public static string? FieldOf(Outcome.Failed failed, TransactionInput input)
+    {
+        var branch = failed.InElse ? input.Else : input.Then;
+        return failed.Operation >= 0 && failed.Operation < branch.Length ? branch[failed.Operation].Place : null;
+    }
+}
