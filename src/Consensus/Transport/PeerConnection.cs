@@ -194,7 +194,7 @@ internal sealed partial class PeerConnection(
             ObjectDisposedException.ThrowIf(_disposed, this);
             _lastRefusal = null;
             var welcome = Frame.ReadWelcome(body.Span);
-            host.Found();
+            host.Found(connecting.Remote);
             clocks.Observe(to.Id, welcome.Clock, sentAt);
             welcomed(welcome);
             return connecting;

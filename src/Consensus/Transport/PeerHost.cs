@@ -25,14 +25,21 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
     private int _first;
     private volatile bool _isElsewhere;
     private volatile bool _isFound;
+    private volatile EndPoint? _reachedHere;
 
     /// <summary>
     /// Where the node may be as well, as this one was told at its start: when all nodes have moved at once, the members' addresses lead nowhere.
     /// </summary>
     public PeerHost? Elsewhere { private get; init; }
 
-    /// <summary>The node was found. Was that where the members know it, it is looked for nowhere else from then on.</summary>
-    public void Found() => _isFound |= !_isElsewhere;
+    /// <summary>The node answered. If it did so where the members know it, it is looked for nowhere else from then on.</summary>
+    /// <param name="at">The other end of that connection. Channels connect side by side, so the order of attempts does not tell it.</param>
+    public void Found(EndPoint at)
+    {
+        var isHere = at.Equals(_reachedHere);
+        _isElsewhere = !isHere;
+        _isFound |= isHere;
+    }
 
     /// <summary>Nobody, or somebody else, answered: the next attempt begins at the other address.</summary>
     public void Missed() => _isElsewhere = Elsewhere is not null && !_isFound && !_isElsewhere;
@@ -54,7 +61,7 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
         }
         catch (SocketException)
         {
-            Missed();
+            _isElsewhere = second == other;
             return await second.ConnectHereAsync(token).ConfigureAwait(false);
         }
     }
@@ -74,6 +81,7 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
             {
                 await connecting.ConnectAsync(new IPEndPoint(to, address.Port), token).ConfigureAwait(false);
                 Volatile.Write(ref _first, turn);
+                _reachedHere = connecting.RemoteEndPoint;
                 return connecting;
             }
             catch (Exception lost)

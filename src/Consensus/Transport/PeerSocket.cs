@@ -1,3 +1,4 @@
+using System.Net;
 using System.Net.Sockets;
 
 namespace RaftCluster.Node.Consensus.Transport;
@@ -12,6 +13,9 @@ internal sealed class PeerSocket : IDisposable
 
     /// <summary>Whether the other end said goodbye: nothing comes unasked.</summary>
     public bool IsOver => _socket.Poll(0, SelectMode.SelectRead);
+
+    /// <summary>The address of the other end.</summary>
+    public EndPoint Remote => _socket.RemoteEndPoint!;
 
     /// <summary>Connects.</summary>
     /// <param name="to">The other node.</param>

@@ -106,6 +106,38 @@ public sealed class PeerHostTests : IDisposable
         }
     }
 
+    [Fact]
+    public async Task A_moved_node_stays_reachable_when_another_channel_fails_while_it_is_found()
+    {
+        Listen(_second);
+        var host = MovedHost();
+        using var found = await host.ConnectAsync(Cancellation);
+
+        host.Missed();
+        host.Found(found.RemoteEndPoint!);
+
+        Assert.Equal(_second, await ConnectAsync(host));
+    }
+
+    [Fact]
+    public async Task A_node_that_answered_at_its_known_address_is_looked_for_nowhere_else()
+    {
+        Listen(_first);
+        Listen(_second);
+        var host = MovedHost();
+        using var found = await host.ConnectAsync(Cancellation);
+
+        host.Found(found.RemoteEndPoint!);
+        host.Missed();
+
+        Assert.Equal(_first, await ConnectAsync(host));
+    }
+
+    private PeerHost MovedHost() => new(new PeerAddress("old.raft", _port), _ => Task.FromResult<IPAddress[]>([_first]), _time)
+    {
+        Elsewhere = new(new PeerAddress("new.raft", _port), _ => Task.FromResult<IPAddress[]>([_second]), _time),
+    };
+
     private PeerHost Host() => new(
         new PeerAddress("n2.raft", _port),
         name =>
