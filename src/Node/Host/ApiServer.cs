@@ -128,7 +128,7 @@ public sealed class ApiServer : IAsyncDisposable
             var listener = await ApiListener.StartAsync(options.HttpEndPoint, new Dispatcher(api).InvokeAsync, logging, time, connections.Http, options.Security.Certificates?.ForClients);
             var site = new LocalSite(consensus, store, api.Definitions, time, transaction => RoomForWrites.Refuse(api, transaction)?.Detail);
             api.Sites = new SiteKeeper(site, options, logging.CreateLogger("RaftCluster.Node.Sites"));
-            return new ApiServer(listener, forwarder, new FreshnessKeeper(gate, freshness, time), health, feeds, ending, reads, api.Sites);
+            return new ApiServer(listener, forwarder, new FreshnessKeeper(gate, freshness, time), health, feeds, ending, reads, api.Sites) { Node = api };
         }
         catch
         {
@@ -139,6 +139,9 @@ public sealed class ApiServer : IAsyncDisposable
             throw;
         }
     }
+
+    /// <summary>The parts that its requests use.</summary>
+    internal NodeServices Node { get; private init; } = null!;
 
     /// <summary>The readers of the change feed.</summary>
     internal ChangeHub Feeds => _feeds;

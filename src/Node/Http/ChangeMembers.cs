@@ -1,7 +1,5 @@
-using System.Globalization;
 using System.Text.Json;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Membership;
@@ -13,8 +11,6 @@ internal static class ChangeMembers
 {
     private const int MaximumBody = 4096;
 
-    private static readonly string[] _fields = ["id", "url", "peer", "role", "promote"];
-
     /// <summary>Answers <c>GET /v1/members</c>.</summary>
     public static ValueTask ShowAsync(Call call) => call.Query.RefuseRest() is { } problem
         ? call.RefuseAsync(problem)
@@ -24,14 +20,14 @@ internal static class ChangeMembers
     public static async ValueTask AddAsync(Call call)
     {
         var (problem, body, fields) = await ReadAsync(call);
-        problem ??= Need(fields!, "id") ?? Need(fields!, "url") ?? Need(fields!, "peer") ?? ReadAddition(fields!, out _);
+        MemberChange.Add? addition = null;
+        problem ??= MemberInput.ReadAddition(fields!, out addition);
         if (problem is not null)
         {
             await call.RefuseAsync(problem);
             return;
         }
 
-        _ = ReadAddition(fields!, out var addition);
         await AnswerAsync(call, addition, body);
     }
 
@@ -40,7 +36,7 @@ internal static class ChangeMembers
     {
         var (problem, body, fields) = NameFault(call) is { } fault ? (fault, [], null) : await ReadAsync(call);
         MemberChange.Alter? alteration = null;
-        problem ??= ReadAlteration(Routes.MemberOf(call), fields!, out alteration);
+        problem ??= MemberInput.ReadAlteration(Routes.MemberOf(call), fields!, out alteration);
         if (problem is not null)
         {
             await call.RefuseAsync(problem);
@@ -77,30 +73,12 @@ internal static class ChangeMembers
         null => ShowMembersAsync(call, StatusCodes.Status200OK),
         MembershipAnswer.Done { Changed: true } when call.Method == HttpMethods.Post => ShowMembersAsync(call, StatusCodes.Status201Created),
         MembershipAnswer.Done => ShowMembersAsync(call, StatusCodes.Status200OK),
-        MembershipAnswer.Refused refused => call.RefuseAsync(new Problem(Statuses.CodeOf(refused.Reason), $"{refused.Detail}; nothing was done")
-        {
-            Retryable = refused.Reason is MembershipRefusal.ChangeInProgress or MembershipRefusal.LearnerBehind or MembershipRefusal.MembersTooOld,
-        }),
-        MembershipAnswer.Unknown unknown => call.RefuseAsync(new Problem(
-            ProblemCode.CommitTimeout, $"the change may or may not be made: {unknown.Why}")
-        { Outcome = ProblemOutcome.Unknown }),
-        _ => throw new StateMachine.InvariantException($"no answer for {answer}"),
+        _ => call.RefuseAsync(ClusterRequests.ProblemOf(answer)),
     };
 
     private static ValueTask ShowMembersAsync(Call call, int code)
     {
-        var status = call.Api.Consensus.Status;
-        var body = JsonSerializer.SerializeToUtf8Bytes(
-            new MembersBody(
-                call.Api.Options.Cluster,
-                call.Api.History.ClusterId.ToString("x16", CultureInfo.InvariantCulture),
-                call.Api.History.Epoch,
-                status.Configuration,
-                status.ConfigurationTerm,
-                status.IsConfigurationCommitted,
-                [.. status.Members.Select(member => MemberBody.Of(member, status.LastIndex))],
-                status.StateVersion),
-            MembersJson.Default.MembersBody);
+        var body = JsonSerializer.SerializeToUtf8Bytes(ClusterRequests.Members(call.Api), MembersJson.Default.MembersBody);
         call.SetHeaders(code, call.Api.Store.Applied.Revision);
         call.Response.ContentType = "application/json";
         call.Response.Headers.CacheControl = "no-store";
@@ -125,122 +103,7 @@ internal static class ChangeMembers
             return (problem, [], null);
         }
 
-        problem = ReadFields(body, out var fields);
+        problem = MemberInput.ReadFields(body, out var fields);
         return (problem, body, fields);
-    }
-
-    private static Problem? ReadFields(byte[] body, out Dictionary<string, string> fields)
-    {
-        fields = new Dictionary<string, string>(StringComparer.Ordinal);
-        try
-        {
-            using var json = JsonDocument.Parse(body);
-            if (json.RootElement.ValueKind != JsonValueKind.Object)
-            {
-                return Problem.Malformed("body", "the body is a JSON object");
-            }
-
-            foreach (var field in json.RootElement.EnumerateObject())
-            {
-                if (!_fields.Contains(field.Name))
-                {
-                    return Problem.Malformed(
-                        field.Name, $"'{field.Name}' is no field of a member{NearestName.Hint(field.Name, _fields)}");
-                }
-
-                if (field.Value.ValueKind != JsonValueKind.String)
-                {
-                    return Problem.Malformed(field.Name, $"{field.Name} is a string");
-                }
-
-                if (!fields.TryAdd(field.Name, field.Value.GetString()!))
-                {
-                    return Problem.Malformed(field.Name, $"{field.Name} is stated twice");
-                }
-            }
-
-            return null;
-        }
-        catch (JsonException broken)
-        {
-            return Problem.Malformed("body", $"the body is no JSON: {broken.Message}");
-        }
-        catch (InvalidOperationException)
-        {
-            return Problem.Malformed("body", "the body is no JSON: a string is not UTF-8");
-        }
-    }
-
-    private static Problem? Need(Dictionary<string, string> fields, string name) =>
-        fields.ContainsKey(name) ? null : Problem.Malformed(name, $"{name} is missing");
-
-    private static Problem? ReadAddition(Dictionary<string, string> fields, out MemberChange.Add? addition)
-    {
-        addition = null;
-        Uri? url = null;
-        PeerAddress? peer = null;
-        var promotion = Promotion.Auto;
-        var problem = !NodeName.IsValid(fields["id"]) ? Problem.Malformed("id", $"the id '{fields["id"]}' is no name: {NodeName.Form}") : null;
-        problem ??= ReadUrl(fields["url"], out url) ?? ReadPeer(fields["peer"], out peer) ?? ReadPromotion(fields, out promotion);
-        problem ??= fields.GetValueOrDefault("role", "learner") == "learner"
-            ? null
-            : Problem.Malformed("role", "a new member begins in the role of a learner; it is given a vote when it has caught up");
-        if (problem is null)
-        {
-            addition = new MemberChange.Add(new Member(fields["id"], url!, peer!), promotion);
-        }
-
-        return problem;
-    }
-
-    private static Problem? ReadAlteration(string id, Dictionary<string, string> fields, out MemberChange.Alter? alteration)
-    {
-        alteration = null;
-        Uri? url = null;
-        PeerAddress? peer = null;
-        MemberRole? role = null;
-        var promotion = Promotion.Auto;
-        var problem = fields.GetValueOrDefault("id", id) != id ? Problem.Malformed("id", "a member keeps its id")
-            : fields.Count == 0 ? Problem.Malformed("body", "the body changes nothing: state url, peer, role or promote")
-            : null;
-        problem ??= fields.TryGetValue("url", out var statedUrl) ? ReadUrl(statedUrl, out url) : null;
-        problem ??= fields.TryGetValue("peer", out var statedPeer) ? ReadPeer(statedPeer, out peer) : null;
-        problem ??= ReadPromotion(fields, out promotion);
-        if (problem is null && fields.TryGetValue("role", out var statedRole))
-        {
-            role = MemberWords.Role(statedRole);
-            problem = role is null ? Problem.Malformed("role", $"role is 'voter' or 'learner', not '{statedRole}'") : null;
-        }
-
-        if (problem is null)
-        {
-            alteration = new MemberChange.Alter(id)
-            {
-                Url = url,
-                Peer = peer,
-                Role = role,
-                Promotion = fields.ContainsKey("promote") ? promotion : null,
-            };
-        }
-
-        return problem;
-    }
-
-    private static Problem? ReadUrl(string text, out Uri url) =>
-        Addresses.ReadUrl(text, out url) is { } wrong ? Problem.Malformed("url", $"the url '{text}' {wrong}") : null;
-
-    private static Problem? ReadPeer(string text, out PeerAddress peer) =>
-        Addresses.ReadPeer(text, out peer) is { } wrong ? Problem.Malformed("peer", $"the peer '{text}' {wrong}") : null;
-
-    private static Problem? ReadPromotion(Dictionary<string, string> fields, out Promotion promotion)
-    {
-        promotion = Promotion.Auto;
-        if (!fields.TryGetValue("promote", out var text))
-        {
-            return null;
-        }
-
-        promotion = MemberWords.Promotion(text) ?? default;
-        return promotion == default ? Problem.Malformed("promote", $"promote is 'auto', 'manual' or 'never', not '{text}'") : null;
     }
 }

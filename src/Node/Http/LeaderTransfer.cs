@@ -14,9 +14,9 @@ internal static class LeaderTransfer
     public static async ValueTask AnswerAsync(Call call)
     {
         var (problem, to, body) = await LeadershipRequest.ReadAsync(call, "to");
-        if (problem is null && to is not null && LeadershipRequest.MemberOf(call, to) is null)
+        if (problem is null && to is not null && ClusterRequests.MemberOf(call.Api, to) is null)
         {
-            problem = LeadershipAnswer.NotChanged($"{to} is no member of this cluster");
+            problem = ClusterRequests.NotChanged($"{to} is no member of this cluster");
         }
 
         if (problem is not null)

@@ -3,21 +3,17 @@ using System.Text.Json;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Elections;
-using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;
 
 /// <summary>What came of a request about who leads, as an answer.</summary>
 internal static class LeadershipAnswer
 {
-    /// <summary>It can't be done now, for the reason given.</summary>
-    public static Problem NotChanged(string why) => new(ProblemCode.LeaderNotChanged, why);
-
     /// <summary>Who leads now, or why nothing changed.</summary>
     public static ValueTask ShowAsync(Call call, LeadershipResult result) => result switch
     {
         LeadershipResult.Done done => ShowLeaderAsync(call, done.Leader),
-        _ => RefuseAsync(call, result),
+        _ => call.RefuseAsync(ClusterRequests.ProblemOf(call.Api, result)),
     };
 
     /// <summary>Who leads now.</summary>
@@ -33,15 +29,7 @@ internal static class LeadershipAnswer
             json.WriteBoolean("drained", status.IsDrained);
             WriteLeader(json, done.Leader);
         }),
-        _ => RefuseAsync(call, result),
-    };
-
-    private static ValueTask RefuseAsync(Call call, LeadershipResult result) => result switch
-    {
-        LeadershipResult.Refused refused => call.RefuseAsync(NotChanged(refused.Why)),
-        LeadershipResult.NotLeader => call.RefuseAsync(
-            new Problem(ProblemCode.NoLeader, $"{call.Api.Options.Node} does not lead") { Retryable = true }),
-        _ => throw new InvariantException($"no answer for {result}"),
+        _ => call.RefuseAsync(ClusterRequests.ProblemOf(call.Api, result)),
     };
 
     private static void WriteLeader(Utf8JsonWriter json, Member? leader)

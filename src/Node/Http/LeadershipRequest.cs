@@ -1,6 +1,5 @@
 using System.Text.Json;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http;
@@ -35,10 +34,6 @@ internal static class LeadershipRequest
         problem = Read(body, name, out var node);
         return (problem, node, body);
     }
-
-    /// <summary>The member of an id, of those there are now; null when there is none.</summary>
-    public static Member? MemberOf(Call call, string id) =>
-        call.Api.Consensus.Status.Members.Select(status => status.Member).FirstOrDefault(member => member.Id == id);
 
     private static Problem? Read(byte[] body, string name, out string? node)
     {

@@ -31,10 +31,10 @@ internal static class NodeDuty
     {
         var (problem, node, body) = await LeadershipRequest.ReadAsync(call, name);
         var self = call.Api.Options.Node;
-        var member = LeadershipRequest.MemberOf(call, node ?? self);
+        var member = ClusterRequests.MemberOf(call.Api, node ?? self);
         if (problem is null && member is null)
         {
-            problem = LeadershipAnswer.NotChanged($"{node} is no member of this cluster");
+            problem = ClusterRequests.NotChanged($"{node} is no member of this cluster");
         }
 
         if (problem is not null)
@@ -50,7 +50,7 @@ internal static class NodeDuty
         }
         else if (call.Terms.IsForwarded || await call.Api.Forwarder.SendAsync(call, member, body, deadline) != Forwarded.Answered)
         {
-            await call.RefuseAsync(LeadershipAnswer.NotChanged($"{member.Id} did not answer") with
+            await call.RefuseAsync(ClusterRequests.NotChanged($"{member.Id} did not answer") with
             {
                 Outcome = ProblemOutcome.Unknown,
                 Retryable = true,

@@ -1,7 +1,6 @@
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Elections;
-using RaftCluster.Node.Consensus.Members;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;
@@ -106,21 +105,6 @@ internal static class Statuses
         ProblemCode.CommitTimeout => ("commit-timeout", "The commit was not confirmed in time"),
         ProblemCode.DurabilityTimeout => ("durability-timeout", "Committed, but not on every voter's disk in time"),
         _ => throw new InvariantException($"no text for {code}"),
-    };
-
-    /// <summary>The problem that a refused change of the membership is.</summary>
-    public static ProblemCode CodeOf(MembershipRefusal refusal) => refusal switch
-    {
-        MembershipRefusal.ChangeInProgress => ProblemCode.ChangeInProgress,
-        MembershipRefusal.NoSuchMember => ProblemCode.NoSuchMember,
-        MembershipRefusal.MemberExists => ProblemCode.MemberExists,
-        MembershipRefusal.AddressTaken => ProblemCode.AddressTaken,
-        MembershipRefusal.WouldLoseQuorum => ProblemCode.WouldLoseQuorum,
-        MembershipRefusal.LearnerBehind => ProblemCode.LearnerBehind,
-        MembershipRefusal.TooManyMembers => ProblemCode.TooManyMembers,
-        MembershipRefusal.NobodyToLead => ProblemCode.LeaderNotChanged,
-        MembershipRefusal.MembersTooOld => ProblemCode.NotSupported,
-        _ => throw new InvariantException($"no problem for {refusal}"),
     };
 
     /// <summary>How the contract writes an outcome.</summary>

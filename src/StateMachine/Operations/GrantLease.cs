@@ -80,8 +80,8 @@ public abstract partial record Operation
         }
 
         private protected override string Details() => (Id > 0 ? $"{Id} for {TtlMs} ms" : $"for {TtlMs} ms")
-        + (Owner is null ? "" : " to " + BytesText.Show(Owner))
-        + (On.IsEmpty ? "" : " on " + string.Join(' ', On.Select(BytesText.Show)));
+            + (Owner is null ? "" : " to " + BytesText.Show(Owner))
+            + (On.IsEmpty ? "" : " on " + string.Join(' ', On.Select(BytesText.Show)));
 
         private protected override void WriteDetails(Utf8JsonWriter json)
         {

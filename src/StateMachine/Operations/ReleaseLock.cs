@@ -75,9 +75,9 @@ public abstract partial record Operation
         }
 
         private protected override string Details() => BytesText.Show(Name)
-        + (Owner is null ? "" : " of " + BytesText.Show(Owner))
-        + (Fence > 0 ? $" with fence {Fence}" : "")
-        + (Force ? " by force" : "");
+            + (Owner is null ? "" : " of " + BytesText.Show(Owner))
+            + (Fence > 0 ? $" with fence {Fence}" : "")
+            + (Force ? " by force" : "");
 
         private protected override void WriteDetails(Utf8JsonWriter json)
         {

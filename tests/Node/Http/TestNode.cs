@@ -3,6 +3,7 @@ using System.Net;
 using System.Text;
 using System.Text.Json;
 using Microsoft.Extensions.Logging.Abstractions;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Auditing;
 using RaftCluster.Node.Backups;
 using RaftCluster.Node.Changes;
@@ -196,6 +197,9 @@ internal sealed class TestNode : IAsyncDisposable
 
     /// <summary>The readers of the change feed.</summary>
     public ChangeHub Feeds => _server.Feeds;
+
+    /// <summary>The parts that requests use, for a test that asks without HTTP.</summary>
+    public NodeServices Services => _server.Node;
 
     /// <summary>Stops to listen, and finishes what is under way.</summary>
     public Task StopGentlyAsync(CancellationToken cancellation) => _server.StopAsync(cancellation);

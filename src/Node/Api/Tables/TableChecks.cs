@@ -22,7 +22,7 @@ internal static class TableChecks
     public static Problem Absent(string table, string? field = null) =>
         new(ProblemCode.TableAbsent, $"there is no table '{table}'", field);
 
-    /// <summary>The problem of a transaction, a batch or a lock that names such a table.</summary>
+    /// <summary>The problem of a transaction, a batch or a lock that names a table without a leader.</summary>
     /// <param name="table">Its name.</param>
     /// <param name="field">Where the request names it.</param>
     public static Problem NeedsLeader(string table, string field) => Problem.Malformed(

@@ -1,5 +1,4 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Changes;
 
 namespace RaftCluster.Node.Http.Feeds;
 
@@ -9,7 +8,7 @@ internal static class ReadChanges
     /// <summary>Answers the request.</summary>
     public static ValueTask AnswerAsync(Call call)
     {
-        var problem = FeedQuery.Read(in call.Query, call.Request.Headers, call.Api.History, out var query);
+        var problem = FeedParameters.Read(in call.Query, call.Request.Headers, call.Api.History, out var query);
         problem ??= DeleteRange.Conditions(call.Terms) is { } header
             ? Problem.Malformed(header, $"{header} is about one row; a feed has no entity tag")
             : null;
@@ -19,26 +18,9 @@ internal static class ReadChanges
     private static ValueTask AnswerAsync(Call call, FeedQuery query)
     {
         var (api, form) = (call.Api, FeedForms.Of(call.Request.Headers.Accept.ToString()));
-        if (query.Filter.TableName is { } table && api.Leaderless?.Tables.FindLeaderless(table) is not null)
+        if (query.Check(api, out var revision) is { } problem)
         {
-            return call.RefuseAsync(TableChecks.NeedsLeader(table, "table"));
-        }
-
-        if (api.Consensus.Leadership.IsRebuilding)
-        {
-            return call.RefuseAsync(new Problem(
-                ProblemCode.NotCaughtUp, "this node is being rebuilt from the others: its history is not whole yet")
-            { Retryable = true });
-        }
-
-        long revision;
-        using (var view = api.Store.Read())
-        {
-            revision = view.Position.Revision;
-            if (query.From is > 0 and var from && from < view.OldestRevision)
-            {
-                return call.RefuseAsync(Compacted(from, view.OldestRevision, query.FromField) with { Revision = revision });
-            }
+            return call.RefuseAsync(problem);
         }
 
         if (call.IsHead)
@@ -47,11 +29,7 @@ internal static class ReadChanges
             return default;
         }
 
-        return api.Feeds.TryEnter()
-            ? FollowAsync(call, query, form, revision)
-            : call.RefuseAsync(new Problem(
-                ProblemCode.Overloaded, $"{api.Feeds.Limits.Readers} readers follow the changes of this node already")
-            { Retryable = true });
+        return FeedQuery.Enter(api.Feeds) is { } full ? call.RefuseAsync(full) : FollowAsync(call, query, form, revision);
     }
 
     private static async ValueTask FollowAsync(Call call, FeedQuery query, FeedForm form, long revision)
@@ -59,9 +37,7 @@ internal static class ReadChanges
         var hub = call.Api.Feeds;
         try
         {
-            using var feed = query.From == 0
-                ? Feed.FromRows(hub, query.Filter)
-                : Feed.From(hub, query.Filter, query.From ?? revision + 1);
+            using var feed = query.Open(hub, revision);
             SetHeaders(call, form, revision);
             var writer = new FeedWriter(call.Response.BodyWriter, form, hub.Mark);
             if (form == FeedForm.Batch)
@@ -78,13 +54,6 @@ internal static class ReadChanges
             hub.Leave();
         }
     }
-
-    /// <summary>A revision that is asked for was dropped from the history.</summary>
-    public static Problem Compacted(long next, long oldest, string? field = null) => new(
-        ProblemCode.Compacted, $"revision {next} was compacted; the oldest that can be followed is {oldest}", field)
-    {
-        OldestRevision = oldest,
-    };
 
     private static void SetHeaders(Call call, FeedForm form, long revision)
     {

@@ -7,11 +7,8 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Feeds;
 
-/// <summary>From where on a reader follows the changes, and which.</summary>
-/// <param name="From">The first revision; 0 for all rows first; null for what comes from now on.</param>
-/// <param name="FromField">What said so.</param>
-/// <param name="Filter">Which changes.</param>
-internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filter)
+/// <summary>Reads a <see cref="FeedQuery"/> from the parameters and headers of a request.</summary>
+internal static class FeedParameters
 {
     /// <summary>The parameters of the feed, but for those that stand for headers.</summary>
     public static readonly string[] Parameters = ["from", "table", "prefix", "op"];

@@ -1,0 +1,136 @@
+using System.Text.Json;
+using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Members;
+using RaftCluster.Node.Membership;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>A change of the members, as a caller writes it.</summary>
+internal static class MemberInput
+{
+    private static readonly string[] _fields = ["id", "url", "peer", "role", "promote"];
+
+    /// <summary>Reads the fields of a body, which are all strings.</summary>
+    public static Problem? ReadFields(byte[] body, out Dictionary<string, string> fields)
+    {
+        fields = new Dictionary<string, string>(StringComparer.Ordinal);
+        try
+        {
+            using var json = JsonDocument.Parse(body);
+            if (json.RootElement.ValueKind != JsonValueKind.Object)
+            {
+                return Problem.Malformed("body", "the body is a JSON object");
+            }
+
+            foreach (var field in json.RootElement.EnumerateObject())
+            {
+                if (!_fields.Contains(field.Name))
+                {
+                    return Problem.Malformed(
+                        field.Name, $"'{field.Name}' is no field of a member{NearestName.Hint(field.Name, _fields)}");
+                }
+
+                if (field.Value.ValueKind != JsonValueKind.String)
+                {
+                    return Problem.Malformed(field.Name, $"{field.Name} is a string");
+                }
+
+                if (!fields.TryAdd(field.Name, field.Value.GetString()!))
+                {
+                    return Problem.Malformed(field.Name, $"{field.Name} is stated twice");
+                }
+            }
+
+            return null;
+        }
+        catch (JsonException broken)
+        {
+            return Problem.Malformed("body", $"the body is no JSON: {broken.Message}");
+        }
+        catch (InvalidOperationException)
+        {
+            return Problem.Malformed("body", "the body is no JSON: a string is not UTF-8");
+        }
+    }
+
+    /// <summary>Reads a new member.</summary>
+    public static Problem? ReadAddition(Dictionary<string, string> fields, out MemberChange.Add? addition)
+    {
+        addition = null;
+        if ((Need(fields, "id") ?? Need(fields, "url") ?? Need(fields, "peer")) is { } missing)
+        {
+            return missing;
+        }
+
+        Uri? url = null;
+        PeerAddress? peer = null;
+        var promotion = Promotion.Auto;
+        var problem = !NodeName.IsValid(fields["id"]) ? Problem.Malformed("id", $"the id '{fields["id"]}' is no name: {NodeName.Form}") : null;
+        problem ??= ReadUrl(fields["url"], out url) ?? ReadPeer(fields["peer"], out peer) ?? ReadPromotion(fields, out promotion);
+        problem ??= fields.GetValueOrDefault("role", "learner") == "learner"
+            ? null
+            : Problem.Malformed("role", "a new member begins in the role of a learner; it is given a vote when it has caught up");
+        if (problem is null)
+        {
+            addition = new MemberChange.Add(new Member(fields["id"], url!, peer!), promotion);
+        }
+
+        return problem;
+    }
+
+    /// <summary>Reads what is to change about a member.</summary>
+    public static Problem? ReadAlteration(string id, Dictionary<string, string> fields, out MemberChange.Alter? alteration)
+    {
+        alteration = null;
+        Uri? url = null;
+        PeerAddress? peer = null;
+        MemberRole? role = null;
+        var promotion = Promotion.Auto;
+        var problem = fields.GetValueOrDefault("id", id) != id ? Problem.Malformed("id", "a member keeps its id")
+            : fields.Count == 0 ? Problem.Malformed("body", "the body changes nothing: state url, peer, role or promote")
+            : null;
+        problem ??= fields.TryGetValue("url", out var statedUrl) ? ReadUrl(statedUrl, out url) : null;
+        problem ??= fields.TryGetValue("peer", out var statedPeer) ? ReadPeer(statedPeer, out peer) : null;
+        problem ??= ReadPromotion(fields, out promotion);
+        if (problem is null && fields.TryGetValue("role", out var statedRole))
+        {
+            role = MemberWords.Role(statedRole);
+            problem = role is null ? Problem.Malformed("role", $"role is 'voter' or 'learner', not '{statedRole}'") : null;
+        }
+
+        if (problem is null)
+        {
+            alteration = new MemberChange.Alter(id)
+            {
+                Url = url,
+                Peer = peer,
+                Role = role,
+                Promotion = fields.ContainsKey("promote") ? promotion : null,
+            };
+        }
+
+        return problem;
+    }
+
+    private static Problem? Need(Dictionary<string, string> fields, string name) =>
+        fields.ContainsKey(name) ? null : Problem.Malformed(name, $"{name} is missing");
+
+    private static Problem? ReadUrl(string text, out Uri url) =>
+        Addresses.ReadUrl(text, out url) is { } wrong ? Problem.Malformed("url", $"the url '{text}' {wrong}") : null;
+
+    private static Problem? ReadPeer(string text, out PeerAddress peer) =>
+        Addresses.ReadPeer(text, out peer) is { } wrong ? Problem.Malformed("peer", $"the peer '{text}' {wrong}") : null;
+
+    private static Problem? ReadPromotion(Dictionary<string, string> fields, out Promotion promotion)
+    {
+        promotion = Promotion.Auto;
+        if (!fields.TryGetValue("promote", out var text))
+        {
+            return null;
+        }
+
+        promotion = MemberWords.Promotion(text) ?? default;
+        return promotion == default ? Problem.Malformed("promote", $"promote is 'auto', 'manual' or 'never', not '{text}'") : null;
+    }
+}

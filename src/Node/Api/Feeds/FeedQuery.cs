@@ -1,0 +1,52 @@
+using RaftCluster.Node.Changes;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>From where on a reader follows the changes, and which.</summary>
+/// <param name="From">The first revision; 0 for all rows first; null for what comes from now on.</param>
+/// <param name="FromField">What said so.</param>
+/// <param name="Filter">Which changes.</param>
+internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filter)
+{
+    /// <summary>Checks that this node has the changes.</summary>
+    /// <param name="node">The node.</param>
+    /// <param name="revision">Its newest revision.</param>
+    /// <returns>Why they can't be followed here; null when they can.</returns>
+    public Problem? Check(NodeServices node, out long revision)
+    {
+        revision = 0;
+        if (Filter.TableName is { } table && node.Leaderless?.Tables.FindLeaderless(table) is not null)
+        {
+            return TableChecks.NeedsLeader(table, "table");
+        }
+
+        if (node.Consensus.Leadership.IsRebuilding)
+        {
+            return new Problem(ProblemCode.NotCaughtUp, "this node is being rebuilt from the others: its history is not whole yet") { Retryable = true };
+        }
+
+        using var view = node.Store.Read();
+        revision = view.Position.Revision;
+        return From is > 0 and var from && from < view.OldestRevision
+            ? Compacted(from, view.OldestRevision, FromField) with { Revision = revision }
+            : null;
+    }
+
+    /// <summary>Opens the feed, for a reader that has a place.</summary>
+    /// <param name="hub">The node's changes.</param>
+    /// <param name="revision">The revision that <see cref="Check"/> told.</param>
+    public Feed Open(ChangeHub hub, long revision) => From == 0 ? Feed.FromRows(hub, Filter) : Feed.From(hub, Filter, From ?? revision + 1);
+
+    /// <summary>Takes a reader's place, which <see cref="ChangeHub.Leave"/> gives back.</summary>
+    /// <returns>The refusal when there is none; otherwise null.</returns>
+    public static Problem? Enter(ChangeHub hub) => hub.TryEnter()
+        ? null
+        : new Problem(ProblemCode.Overloaded, $"{hub.Limits.Readers} readers follow the changes of this node already") { Retryable = true };
+
+    /// <summary>A revision that is asked for was dropped from the history.</summary>
+    public static Problem Compacted(long next, long oldest, string? field = null) => new(
+        ProblemCode.Compacted, $"revision {next} was compacted; the oldest that can be followed is {oldest}", field)
+    {
+        OldestRevision = oldest,
+    };
+}
