@@ -108,7 +108,7 @@ internal sealed class ChaosRun : IAsyncDisposable
         var group = await NodeGroup.CreateAsync(program, options.Folder, network.Members, new NodeSetup
         {
             OwnDisks = faults.Any(fault => fault.NeedsDisks),
-            Options = [.. _options, .. network.Options, .. options.NodeOptions],
+            Options = [.. _options, .. network.Options, .. await SweepOptionsAsync(program), .. options.NodeOptions],
             LauncherOf = network.LauncherOf,
             HasSpare = hasSpare,
 
@@ -220,6 +220,12 @@ internal sealed class ChaosRun : IAsyncDisposable
         _watching.Dispose();
     }
 
+    /// <summary>Has tombstones forgotten within a run, unless the program is too old for that.</summary>
+    private static async Task<string[]> SweepOptionsAsync(NodeProgram program) =>
+        (await Tool.ReadAsync(program.Command[0], [.. program.Command.Skip(1), "--help"])).Contains("--compare-every", StringComparison.Ordinal)
+            ? ["--compare-every", "2s"]
+            : [];
+
     private static async Task<Dictionary<string, IReadOnlyDictionary<string, string>>> EnvironmentsAsync(
         RunOptions options, IReadOnlyList<Fault> faults, NodeNetwork network)
     {
@@ -235,8 +241,6 @@ internal sealed class ChaosRun : IAsyncDisposable
                 environment[NodeShim.RoutesVariable] = doors.RoutesOf(member.Id);
             }
 
-            // Tombstones are forgotten within a run. An older program would refuse the option on its command line.
-            environment["RAFT_COMPARE_EVERY"] = "2s";
             if (options.Mutant is { } mutant)
             {
                 environment["RAFTCLUSTER_MUTANT"] = mutant;

@@ -39,6 +39,8 @@ public sealed class DoctorTests
         { "expires", "certificate", "Warning", "10 days" },
         { "clock source", "clock source", "Note", "hpet" },
         { "no backups", "backup", "Warning", "the backups in /backups fail: no room" },
+        { "copies", "copies", "Warning", "is incomplete" },
+        { "copies", "copies", "Warning", "5 rows wait for n1" },
     };
 
     [Theory, MemberData(nameof(Ills))]
@@ -192,6 +194,7 @@ public sealed class DoctorTests
             Node = id,
             Version = ill == "version" && third ? "0.9.0" : "0.1.0",
             Protocol = 3,
+            Copies = ill == "copies" && third ? new CopiesInfo(1, 1000, [new CopyPeerInfo("n1", 5, 100_000)]) : null,
             Now = _now,
             ClockSource = ill == "clock source" && third ? "hpet" : "tsc",
             Sync = ill switch

@@ -107,6 +107,9 @@ internal sealed class BackupChain
 
         return next.Revision < previous.Header.Revision || next.Index < previous.Header.Index
             ? $"{file} ends at revision {next.Revision}, and {previous.File} before it at {previous.Header.Revision}: name them in their order"
+            // Writes without a leader make no revisions.
+            : next.HasCopies && next.Index == previous.Header.Index && next.CreatedAt < previous.Header.CreatedAt
+                ? $"{file} has older rows of tables without a leader than {previous.File} before it: name them in their order"
             : null;
     }
 

@@ -34,7 +34,7 @@ internal static class CopyDump
         await target.FlushAsync(stop).ConfigureAwait(false);
     }
 
-    /// <summary>Merges the rows of a file into a copy, which then has all there is of their tables.</summary>
+    /// <summary>Merges the rows of a file into a copy, which leaves out those of tables that it does not keep.</summary>
     /// <exception cref="EndOfStreamException">The file ends within a row.</exception>
     public static void Take(Stream source, LocalCopy copy)
     {
@@ -45,12 +45,6 @@ internal static class CopyDump
             var place = Read(source, BinaryPrimitives.ReadUInt16LittleEndian(head));
             source.ReadExactly(head);
             var record = Read(source, BinaryPrimitives.ReadInt32LittleEndian(head));
-            var table = CopyKey.TableOf(place);
-            if (!copy.Tables.Has(table))
-            {
-                copy.ChangeAsync(tables => tables.With(table, Standing.Complete)).GetAwaiter().GetResult();
-            }
-
             batch.Add(new CopyWrite(place, kept => CopyRecord.Merge(kept, record)));
             if (batch.Count == RowsAtOnce)
             {

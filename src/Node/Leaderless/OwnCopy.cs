@@ -26,7 +26,9 @@ internal sealed partial class OwnCopy(string data, ICopyHolders holders, TableRo
     private bool _stopped;
 
     /// <summary>Whether it was opened, or would be there to open.</summary>
-    public bool IsThere => Volatile.Read(ref _copy) is not null || Directory.Exists(Path.Combine(data, LocalCopy.FolderName));
+    public bool IsThere => Volatile.Read(ref _copy) is not null
+        || Directory.Exists(Path.Combine(data, LocalCopy.FolderName))
+        || File.Exists(Path.Combine(data, CopiesFile.Restored));
 
     /// <summary>The copy, when it is open.</summary>
     public LocalCopy? Current => Volatile.Read(ref _copy);
@@ -106,13 +108,13 @@ internal sealed partial class OwnCopy(string data, ICopyHolders holders, TableRo
         var restored = Path.Combine(data, CopiesFile.Restored);
         if (File.Exists(restored))
         {
+            // The definitions decide: an empty table is not in the file, and one from after the restored revision may be.
+            copy.ChangeAsync(kept => definitions.Leaderless.Aggregate(kept, (tables, table) => tables.With(table.Created, Standing.Complete))).GetAwaiter().GetResult();
             using (var rows = new FileStream(restored, FileMode.Open, FileAccess.Read, FileShare.Read, 128 << 10))
             {
                 CopyDump.Take(rows, copy);
             }
 
-            // A table without rows is not in the file.
-            copy.ChangeAsync(kept => definitions.Leaderless.Aggregate(kept, (tables, table) => tables.With(table.Created, Standing.Complete))).GetAwaiter().GetResult();
             File.Delete(restored);
             DurableFile.SyncFolder(data);
         }

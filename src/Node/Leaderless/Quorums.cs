@@ -99,6 +99,8 @@ internal sealed class Quorums(CopyParts parts, HandOff handOff)
             else
             {
                 parts.Peers.To(all.Nodes[at], PeerChannel.CopyWrites).Ask(write, round, at, isUrgent: urgent-- > 0);
+                // The first phase may have waited for this node already.
+                round.Delay(at, isDown: quorum.IsSloppy && parts.Peers.To(all.Nodes[at], PeerChannel.CopyReads).IsDown);
             }
         }
     }

@@ -55,6 +55,7 @@ public sealed class EveryEndpointInputTests
         ["query op"] = ["", "snapshot", "insert,x"],
         ["query verbose"] = ["maybe"],
         ["query conflicts"] = ["maybe"],
+        ["query accept-loss"] = ["maybe"],
         ["header Last-Event-ID"] = ["x", "-1", "9223372036854775807"],
         ["header Raft-Consistency"] = ["strong", ""],
         ["header Raft-Session"] = ["nonsense", "AAAA"],

@@ -228,7 +228,7 @@ internal sealed class BackupSave
     private static string TextOf(string file, BackupResult saved)
     {
         var info = saved.Info;
-        var what = info.Since is { } since ? $"revisions {since + 1} to {info.Revision}" : $"revision {info.Revision}";
+        var what = info.Since is { } since && since < info.Revision ? $"revisions {since + 1} to {info.Revision}" : $"revision {info.Revision}";
         return $"saved {file}: {what} of cluster {info.ClusterId}, epoch {info.Epoch}, from {info.Node}\n"
             + $"state hash {info.StateHash}, {saved.Bytes} bytes, SHA-256 {Convert.ToHexStringLower(saved.Sha256.Span)}";
     }
