@@ -40,7 +40,7 @@ internal sealed class RaftSites(string program, string folder, int nodes) : ISit
     public async Task<bool> HasArrivedAsync(string key, CancellationToken stop) => await _second.SendAsync("GET", $"{Table}/rows/{key}?consistency=local", null, stop) is not null;
 
     public async Task<long> CountArrivedAsync(CancellationToken stop) =>
-        (await _second.SendAsync("GET", $"{Table}?consistency=local", null, stop))?.GetProperty("rows").GetInt64() ?? 0;
+        (await _second.SendAsync("GET", "/v1/tables?consistency=local", null, stop))?.GetProperty("items").EnumerateArray().Sum(static table => table.GetProperty("rows").GetInt64()) ?? 0;
 
     public async ValueTask DisposeAsync()
     {

@@ -43,7 +43,7 @@ internal sealed class Site(string name, ChaosRun run, RunOptions options) : IAsy
         var connection = idle.TryTake(out var open) ? open : new HttpConnection(url, _timeLimit);
         try
         {
-            var answer = await connection.SendAsync(method, target, body, [("Raft-Wait", "2s"), .. headers]);
+            var answer = await connection.SendAsync(method, target, body, [("Raft-Wait", "2s"), ("Content-Type", "application/json"), .. headers]);
             return new SiteAnswer(answer.Status < 300 ? Fate.Done : answer.Status < 500 || answer.Outcome == "not-applied" ? Fate.Refused : Fate.Unknown, answer);
         }
         catch (Exception failed) when (failed is IOException or TimeoutException or NotSentException)

@@ -1,3 +1,5 @@
+using System.Buffers;
+using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Http.Headers;
 using System.Text.Json;
@@ -14,6 +16,7 @@ internal sealed class SiteClient(NodeOptions options) : IDisposable
 
     private const int LongestRefusal = 64 << 10;
 
+    private readonly ConcurrentDictionary<Uri, long> _failed = new();
     private readonly SiteTokens _tokens = new(options.SiteTokens);
     private readonly HttpClient _http = new(new SocketsHttpHandler
     {
@@ -29,6 +32,14 @@ internal sealed class SiteClient(NodeOptions options) : IDisposable
         },
     })
     { Timeout = Timeout.InfiniteTimeSpan };
+
+    private long _failures;
+
+    /// <summary>A site's addresses, with the one that failed last at the end: a node that hangs must not take every request with it.</summary>
+    public IEnumerable<Uri> AddressesOf(SiteRow site) => site.Urls.OrderBy(url => _failed.GetValueOrDefault(url));
+
+    /// <summary>Notes that an address failed.</summary>
+    public void Avoid(Uri url) => _failed[url] = Interlocked.Increment(ref _failures);
 
     /// <summary>Sends a request.</summary>
     /// <exception cref="LinkFault">The token can't be read.</exception>
@@ -63,7 +74,7 @@ internal sealed class SiteClient(NodeOptions options) : IDisposable
         }
 
         await using var body = await answer.Content.ReadAsStreamAsync(limit.Token);
-        var page = new System.Buffers.ArrayBufferWriter<byte>((int)Math.Min(answer.Content.Headers.ContentLength ?? 0, 16 << 20) + 1);
+        var page = new ArrayBufferWriter<byte>((int)Math.Min(answer.Content.Headers.ContentLength ?? 0, 16 << 20) + 1);
         while (await body.ReadAsync(page.GetMemory(), limit.Token) is > 0 and var read)
         {
             page.Advance(read);

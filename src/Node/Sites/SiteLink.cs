@@ -89,13 +89,12 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         }
 
         var (tables, problem) = await _tables.DefineAsync(own, site, head, stop);
-        Report(problem);
         var followed = tables.FindAll(table => site.Copied.Contains(table.Copy));
         // A table joins those that are followed at their revision, so that no transaction is cut between them.
         var missing = tables.Except(followed).Where(table => followed.Count == 0 || table.Told.Revision < from).ToList();
         if (missing.Count > 0)
         {
-            await CopyAsync(own, site, missing, followed.Count == 0 ? null : from - 1, head, stop);
+            await CopyAsync(own, site, missing, followed.Count == 0 ? null : from - 1, head, problem, stop);
             return;
         }
 
@@ -108,6 +107,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             await _tables.TakeHomesAsync(table, own.Name, name, stop);
         }
 
+        Report(problem);
         Advance(head, followed, tables.Except(followed).FirstOrDefault()?.Here.Name);
         if (_isAtRest && count > 1)
         {
@@ -127,13 +127,14 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         _ = await local.ApplyAsync(site with { Id = head.Site.Id, Lineage = head.Site.Lineage, Position = head.Revision, Copied = [], Confirmed = head.Confirmed }, default, [], stop);
     }
 
-    private async Task CopyAsync(OwnSite own, SiteRow site, List<LinkedTable> tables, long? revision, PageHead head, CancellationToken stop)
+    private async Task CopyAsync(OwnSite own, SiteRow site, List<LinkedTable> tables, long? revision, PageHead head, LinkFault? problem, CancellationToken stop)
     {
         if (_copy is not { } copy || !copy.IsOf(site, tables) || (revision ?? copy.Revision) != copy.Revision)
         {
             _copy = copy = new TableCopy(local, site.Id, revision ?? head.Revision, tables.ConvertAll(static table => table.Copy));
         }
 
+        var pages = 0;
         await copy.RunAsync(site, tables, AskForCopyAsync, stop);
         if (copy.IsOutrun && revision is not null)
         {
@@ -145,6 +146,12 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         Task<SitePage> AskForCopyAsync(string query)
         {
             State = State with { Copying = copy.Table };
+            if (++pages > 2)
+            {
+                // A page was checked and taken, so what held the link up is over.
+                Report(problem);
+            }
+
             return AskAsync(own, site, query, stop);
         }
     }

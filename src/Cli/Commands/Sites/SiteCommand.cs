@@ -82,7 +82,7 @@ internal static class SiteCommand
         site.Waits is not null ? "waits" : site.Copying is { } table ? $"copies {table}" : site.Behind > 0 ? "catches up" : "up to date",
         Time(site.LagMs),
         site.Backlog == 0 ? "0" : string.Create(CultureInfo.InvariantCulture, $"{site.Backlog} ({Time(site.BacklogMs)})"),
-        site.ClockOffsetMs is { } offset ? $"{(offset < 0 ? '-' : '+')}{Time(Math.Abs(offset))}" : "?",
+        site.ClockOffsetMs is { } offset ? (offset / 10 / 100m).ToString("+0.00s;-0.00s;0.00s", CultureInfo.InvariantCulture) : "?",
         site.Tables.Count.ToString(CultureInfo.InvariantCulture),
         string.Join(',', site.Urls.Select(static url => url.GetLeftPart(UriPartial.Authority))),
     ];

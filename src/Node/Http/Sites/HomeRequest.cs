@@ -128,7 +128,12 @@ internal sealed class HomeRequest(Call call, SiteRow site, byte[] key, string ta
 
         using (answer)
         {
-            using var json = await JsonDocument.ParseAsync(await answer.Content.ReadAsStreamAsync(deadline.Token), default, deadline.Token);
+            if (answer.StatusCode is not (HttpStatusCode.OK or HttpStatusCode.NotFound))
+            {
+                return (Away($"the row is written at the site {site.Name}, which answers {(int)answer.StatusCode} {answer.ReasonPhrase}; nothing was done"), null);
+            }
+
+            using var json = JsonDocument.Parse(await answer.Content.ReadAsByteArrayAsync(call.Aborted));
             return answer.IsSuccessStatusCode && json.RootElement.GetProperty("versions")[0].GetProperty("id").ValueEquals(id)
                 ? (null, answer.Headers.ETag?.Tag)
                 : (new Problem(ProblemCode.PreconditionFailed, $"the row was written at the site {site.Name} since; nothing changed", HeaderNames.IfMatch), null);
@@ -138,18 +143,26 @@ internal sealed class HomeRequest(Call call, SiteRow site, byte[] key, string ta
     private async ValueTask<(HttpResponseMessage? Answer, Problem? Failure)> SendAsync(
         string method, string target, byte[] body, string? match, Deadline deadline)
     {
-        var why = "it has no address";
-        foreach (var url in site.Urls)
+        var why = "it does not answer in time";
+        var client = call.Api.Sites!.Client;
+        foreach (var url in client.AddressesOf(site).TakeWhile(_ => !deadline.IsOver))
         {
             using var content = new ForwardedBody(body);
             using var request = new HttpRequestMessage(new HttpMethod(method), new Uri(url, target)) { Content = method is "GET" or "HEAD" ? null : content };
             CopyHeaders(request, method, match, deadline);
             try
             {
-                return (await call.Api.Sites!.Client.SendAsync(site.Name, request, HttpCompletionOption.ResponseContentRead, deadline.Token), null);
+                var answer = await client.SendAsync(site.Name, request, HttpCompletionOption.ResponseContentRead, deadline.Token);
+                if (answer.StatusCode >= HttpStatusCode.InternalServerError)
+                {
+                    client.Avoid(url);
+                }
+
+                return (answer, null);
             }
             catch (Exception failed) when (failed is HttpRequestException or IOException or OperationCanceledException or LinkFault)
             {
+                client.Avoid(url);
                 if (content.Begun)
                 {
                     return (null, new Problem(
@@ -203,7 +216,7 @@ internal sealed class HomeRequest(Call call, SiteRow site, byte[] key, string ta
 
     private async ValueTask ShowWrittenAsync(HttpResponseMessage answer, Row? before, Deadline deadline)
     {
-        var body = JsonNode.Parse(await answer.Content.ReadAsByteArrayAsync(deadline.Token))!.AsObject();
+        var body = JsonNode.Parse(await answer.Content.ReadAsByteArrayAsync(call.Aborted))!.AsObject();
         var written = (long)body["revision"]!;
         if (!await ArriveAsync(written, deadline))
         {

@@ -96,7 +96,9 @@ internal sealed class SiteFeed(Call call, string name, ulong id, ulong? lineage)
         using var rows = call.Api.Store.Read();
         if (OwnSite.Read(rows) is not { } own || SiteRow.Read(rows, name) is not { } site)
         {
-            return OwnSite.Read(rows)?.Name == name ? new Problem(ProblemCode.Conflict, $"this cluster is called {name} itself: each site needs a name of its own") : SiteRemoval.Absent(name);
+            return OwnSite.Read(rows)?.Name == name
+                ? new Problem(ProblemCode.Conflict, $"this cluster is called {name} itself: each site needs a name of its own")
+                : SiteRemoval.Absent(name) with { Detail = $"it has no link to {name}: 'raftctl site add' links both directions" };
         }
 
         if (own.Cluster != call.Api.Options.ClusterId)

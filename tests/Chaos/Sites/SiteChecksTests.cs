@@ -1,0 +1,43 @@
+using RaftCluster.Chaos.Checks;
+using RaftCluster.Chaos.Checks.Registers;
+using RaftCluster.Chaos.Sites;
+
+namespace RaftCluster.Tests.Chaos.Sites;
+
+/// <summary>Each check of sites finds the one value that was changed in a sound picture.</summary>
+public sealed class SiteChecksTests
+{
+    private static readonly Shown[] _sound =
+    [
+        new("newest", "k", "row", 2), new("newest", "k", "lost", 3),
+        new("left", "a", "row", 4, 10, 1), new("right", "a", "row", 4, 10, 1), new("left", "b", "row", 5, 11, 1), new("right", "b", "row", 5, 11, 1),
+        new("sums", "count", "row", 2), new("home", "h", "row", 6),
+    ];
+
+    [Fact]
+    public void Broken_promises_are_named()
+    {
+        Assert.Empty(Judge(_sound, _sound));
+        Assert.Equal([Promise.NothingAcknowledgedIsLost], Judge(_sound.Where(value => value.State != "lost")));
+        Assert.Equal([Promise.NothingComesBack], Judge(_sound.Append(new("newest", "k", "open", 1))));
+        Assert.Equal([Promise.NothingComesFromNowhere], Judge(_sound.Append(new("newest", "k", "lost", 9))));
+        Assert.Equal([Promise.SitesAreEqual], Judge(_sound, _sound.Append(new("newest", "k", "lost", 1))));
+        Assert.Equal([Promise.TransactionsAreAtomic], Judge(_sound.Select(value => value.Table == "right" ? value with { Revision = 12 } : value)));
+        Assert.Equal([Promise.CausesComeFirst], Judge(_sound.Select(value => value.Key == "a" ? value with { Revision = 12 } : value)));
+        Assert.Equal([Promise.ExactlyOnce], Judge(_sound.Select(value => value with { Version = 2 })));
+        Assert.Equal([Promise.MergesAreExact], Judge(_sound.Select(value => value.Table == "sums" ? value with { Id = 3 } : value)));
+        Assert.Equal([Promise.Linearizable], Judge(_sound.Where(value => value.Table != "home")));
+    }
+
+    private static List<Promise> Judge(params IEnumerable<Shown>[] sites)
+    {
+        var history = new SiteHistory();
+        history.Add(new SiteWrite(1, "s1", "newest", "k", [], Fate.Done, 0));
+        history.Add(new SiteWrite(2, "s1", "newest", "k", [1], Fate.Done, 0));
+        history.Add(new SiteWrite(3, "s2", "newest", "k", [], Fate.Done, 0));
+        history.Add(new SiteWrite(4, "s1", "left", "a", [], Fate.Done, 0));
+        history.Add(new SiteWrite(5, "s2", "left", "b", [4], Fate.Done, 0));
+        history.Steps.Enqueue(("h", new RegisterStep(StepKind.Write, 0, 6, -20, -10)));
+        return [.. SiteChecks.Of(history, [.. sites.Select(values => new SitePicture("s", [.. values]))]).Select(violation => violation.Promise).Distinct()];
+    }
+}

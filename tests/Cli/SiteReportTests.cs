@@ -1,0 +1,36 @@
+using RaftCluster.Cli;
+using RaftCluster.Client;
+
+namespace RaftCluster.Tests.Cli;
+
+/// <summary><c>site list</c> and <c>doctor</c> on links that work, and on one that does not.</summary>
+public sealed class SiteReportTests
+{
+    private static readonly SiteList _sites = new()
+    {
+        Name = "eu",
+        Conflicts = 2,
+        BacklogLimitMs = 60_000,
+        Items =
+        [
+            new SiteInfo { Name = "asia", Urls = [new Uri("http://asia1:8001")], ClockOffsetMs = -3, Tables = ["orders"] },
+            new SiteInfo { Name = "us", Urls = [new Uri("http://us1:8001")], Waits = "it refuses", LagMs = 40_000, Backlog = 7, BacklogMs = 40_000, ClockOffsetMs = 2_000 },
+        ],
+    };
+
+    [Fact]
+    public void List_shows_lag_backlog_clock_and_the_reason() => Assert.Equal(
+        [
+            "this site: eu, open conflicts: 2, lost versions: 0",
+            "site  state       lag  backlog  clock   tables  addresses",
+            "asia  up to date  0s   0        0.00s   1       http://asia1:8001",
+            "us    waits       40s  7 (40s)  +2.00s  0       http://us1:8001",
+            "us waits: it refuses",
+        ],
+        SiteCommand.Lines(_sites));
+
+    [Fact]
+    public void Doctor_warns_of_the_link_the_backlog_and_the_clock() => Assert.Equal(
+        ["the link to us waits: it refuses", "us has not confirmed the last 40s", "the clock of us is 2s ahead"],
+        SiteChecks.Of(_sites).Where(finding => finding.Severity == Severity.Warning).Select(finding => finding.What.Split(',')[0]));
+}
