@@ -8,7 +8,7 @@ namespace RaftCluster.StateMachine;
 internal sealed partial class EntryApplication
 {
     /// <summary>
-    /// Applies the transactions of another site, each in a revision of its own. The operations behind the merge share the last revision.
+    /// Applies the transactions of another site, each in a revision of its own. The operations behind the merge come last.
     /// No quota and no guard refuses any of it: the other site has acknowledged it.
     /// </summary>
     private Outcome MergeChanges(ref AppliedPosition position, Transaction transaction, Operation.MergeChanges merge)
@@ -40,6 +40,13 @@ internal sealed partial class EntryApplication
             }
 
             Merge(overlay, change, merge.Sender);
+        }
+
+        if (_shared.HasHomes)
+        {
+            // Clients whose writes went to a home are told the position's revision. It must not pass for the tag of somebody else's write.
+            Commit(ref position, overlay, isStamped: true);
+            overlay = new Overlay(_rows, position);
         }
 
         var rest = TransactionEvaluation.Run(Transaction.Of(transaction.Then.AsSpan()[1..]), overlay, _guards, [], _shared) as Outcome.Transacted;

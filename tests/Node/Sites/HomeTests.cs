@@ -10,59 +10,68 @@ namespace RaftCluster.Tests.Node.Sites;
 public sealed class HomeTests
 {
     private const string Row = "/v1/tables/accounts/rows/ada";
+    private const string Patiently = $"{Row}?wait=60s";
 
     [Fact]
     public async Task A_write_goes_to_the_rows_home_and_is_read_where_it_was_asked_for()
     {
-        await using var eu = await TestNode.LeaderAsync(options => options with { ClusterId = 1, Site = "eu" }, history: new(1, 1));
-        await using var us = await TestNode.LeaderAsync(options => options with { ClusterId = 2, Site = "us" }, history: new(2, 1));
+        await using var eu = await TestSites.StartAsync("eu");
+        await using var us = await TestSites.StartAsync("us");
         await ShareAsync(eu, us, """{"":"eu","us/":"us"}""");
 
-        var made = await us.SendAsync("PUT", Row, """{"n":1}""", "If-None-Match: *");
+        var made = await us.SendAsync("PUT", Patiently, """{"n":1}""", "If-None-Match: *");
         Assert.Equal(201, made.Status);
         var read = await us.GetAsync(Row);
         Assert.Equal(("""{"n":1}""", made["ETag"]), (read.Text, read["ETag"]));
         Assert.Equal("""{"n":1}""", (await eu.GetAsync(Row)).Text);
-        Assert.Equal((412, "precondition-failed"), Told(await us.SendAsync("PUT", Row, """{"n":2}""", "If-None-Match: *")));
+        Assert.Equal((412, "precondition-failed"), Told(await us.SendAsync("PUT", Patiently, """{"n":2}""", "If-None-Match: *")));
 
-        var changed = await us.SendAsync("PUT", Row, """{"n":2}""", $"If-Match: {made["ETag"]}");
+        var changed = await us.SendAsync("PUT", Patiently, """{"n":2}""", $"If-Match: {made["ETag"]}");
         Assert.Equal(200, changed.Status);
-        Assert.Equal(412, (await us.SendAsync("PUT", Row, """{"n":3}""", $"If-Match: {made["ETag"]}")).Status);
-        Assert.Equal("""{"n":2}""", (await us.GetAsync(Row, "Raft-Site: home")).Text);
+        Assert.Equal(412, (await us.SendAsync("PUT", Patiently, """{"n":3}""", $"If-Match: {made["ETag"]}")).Status);
+        Assert.Equal("""{"n":2}""", (await us.GetAsync(Patiently, "Raft-Site: home")).Text);
         Assert.Equal(201, (await us.SendAsync("PUT", "/v1/tables/accounts/rows/us%2Fbob", "{}")).Status);
 
+        const string add = """{"op":"add","table":"accounts","key":"ada","column":"n"}""";
+        const string once = $$"""{"if":[{"table":"accounts","key":"ada","column":"n","value":2}],"then":[{{add}},{{add}}]}""";
+        Assert.True((await us.SendAsync("POST", "/v1/txn?wait=60s", once)).Json.GetProperty("succeeded").GetBoolean());
+        Assert.False((await us.SendAsync("POST", "/v1/txn?wait=60s", once)).Json.GetProperty("succeeded").GetBoolean());
+        var batch = await us.SendAsync("POST", "/v1/batch?wait=60s", $$"""{"items":[{{add}}]}""");
+        Assert.Equal("""{"n":5}""", (await us.GetAsync($"{Row}?rev={batch.Json.GetProperty("items")[0].GetProperty("revision")}")).Text);
+
         // What can't go there as one request is refused.
-        Assert.Equal((503, "not-home"), Told(await us.SendAsync("POST", "/v1/txn", """{"then":[{"op":"delete","table":"accounts","key":"ada"}]}""")));
-        Assert.Equal((503, "not-home"), Told(await us.SendAsync("PUT", Row, "{}", "Raft-Site: here")));
-        Assert.Equal(200, (await us.SendAsync("DELETE", Row)).Status);
+        Assert.Equal((503, "not-home"), Told(await us.SendAsync("POST", "/v1/txn", $$"""{"then":[{{add}},{"op":"delete","key":"a"}]}""")));
+        Assert.Equal((503, "not-home"), Told(await us.SendAsync("POST", "/v1/txn", $$"""{"if":[{"table":"accounts","key":"ada","revision":0,"op":"gt"}],"then":[{{add}}]}""")));
+        Assert.Equal((503, "not-home"), Told(await us.SendAsync("PUT", Patiently, "{}", "Raft-Site: here")));
+        Assert.Equal(200, (await us.SendAsync("DELETE", Patiently)).Status);
         Assert.Equal(404, (await us.GetAsync(Row)).Status);
     }
 
     [Fact]
     public async Task A_home_that_is_away_takes_no_writes_until_its_rows_are_taken_from_it()
     {
-        await using var us = await TestNode.LeaderAsync(options => options with { ClusterId = 2, Site = "us" }, history: new(2, 1));
-        await using (var eu = await TestNode.LeaderAsync(options => options with { ClusterId = 1, Site = "eu" }, history: new(1, 1)))
+        await using var us = await TestSites.StartAsync("us");
+        await using (var eu = await TestSites.StartAsync("eu"))
         {
             await ShareAsync(eu, us, """{"":"eu"}""");
-            Assert.Equal(201, (await us.SendAsync("PUT", Row, """{"n":1}""")).Status);
+            Assert.Equal(201, (await us.SendAsync("PUT", Patiently, """{"n":1}""")).Status);
         }
 
-        var refused = await us.SendAsync("PUT", Row, """{"n":2}""");
+        var refused = await us.SendAsync("PUT", Patiently, """{"n":2}""");
         Assert.Equal((503, "not-home", "not-applied"), (refused.Status, refused.Code, refused.Outcome));
         Assert.Equal("""{"n":1}""", (await us.GetAsync(Row)).Text);
 
         const string taken = """{"sites":["eu","us"],"conflicts":"home","home":{"":"us"}}""";
         Assert.Equal((409, "table-conflict"), Told(await us.SendAsync("PUT", "/v1/tables/accounts", taken)));
         Assert.Equal(200, (await us.SendAsync("PUT", "/v1/tables/accounts?force=true", taken)).Status);
-        Assert.Equal(200, (await us.SendAsync("PUT", Row, """{"n":2}""")).Status);
+        Assert.Equal(200, (await us.SendAsync("PUT", Patiently, """{"n":2}""")).Status);
     }
 
     [Fact]
     public async Task A_home_moves_when_all_that_was_written_is_there()
     {
-        await using var eu = await TestNode.LeaderAsync(options => options with { ClusterId = 1, Site = "eu" }, history: new(1, 1));
-        await using var us = await TestNode.LeaderAsync(options => options with { ClusterId = 2, Site = "us" }, history: new(2, 1));
+        await using var eu = await TestSites.StartAsync("eu");
+        await using var us = await TestSites.StartAsync("us");
         await ShareAsync(eu, us, """{"":"eu"}""");
         for (var write = 0; write < 20; write++)
         {

@@ -40,6 +40,13 @@ public sealed class SiteSecurityTests : IDisposable
             Assert.Equal(403, (await eu.GetAsync($"/v1/{path}", $"Authorization: Bearer {token}")).Status);
         }
 
+        foreach (var (table, status) in new[] { ("t", 200), ("other", 403), ("kv", 403) })
+        {
+            var delete = $$"""[{"op":"delete","table":"{{table}}","key":"1"}]""";
+            Assert.Equal(status, (await eu.SendAsync("POST", "/v1/txn", $$"""{"then":{{delete}}}""", $"Authorization: Bearer {token}")).Status);
+            Assert.Equal(status, (await eu.SendAsync("POST", "/v1/batch", $$"""{"items":{{delete}}}""", $"Authorization: Bearer {token}")).Status);
+        }
+
         Assert.Equal(404, (await eu.GetAsync("/v1/sites/us/changes?copy=other", $"Authorization: Bearer {token}")).Status);
     }
 

@@ -20,6 +20,9 @@ internal sealed record ConditionInput(string Place, string Table, byte[] Key, Bi
     /// <summary>Whether it compares a row of bytes as a number.</summary>
     public bool IsOfAmount { get; private init; }
 
+    /// <summary>Whether it compares a revision or a version, which differ between sites.</summary>
+    public bool IsOfHistory { get; private init; }
+
     /// <summary>Reads a condition.</summary>
     public static Fault? Read(JsonElement json, string place, out ConditionInput condition)
     {
@@ -33,7 +36,7 @@ internal sealed record ConditionInput(string Place, string Table, byte[] Key, Bi
             : isOfAmount ? Always(Condition.OnAmount(table, key, comparison, JsonText.Of(reader.Take("value")!.Value)))
             : Read(reader, subject, table, key, comparison);
         reader.End();
-        condition = new ConditionInput(place, table, key, bind!) { IsOfAmount = isOfAmount };
+        condition = new ConditionInput(place, table, key, bind!) { IsOfAmount = isOfAmount, IsOfHistory = subject is "revision" or "version" or "created" };
         return reader.Fault?.In(place);
     }
 

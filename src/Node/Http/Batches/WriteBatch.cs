@@ -1,6 +1,7 @@
 using System.Text.Json;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Http.Sites;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Batches;
@@ -31,7 +32,9 @@ internal static class WriteBatch
 
             problem ??= RequestAccess.OfBatch(call, items);
 
-            await (problem is not null ? call.RefuseAsync(problem) : AnswerAsync(call, items, request!.Body));
+            await (problem is not null ? call.RefuseAsync(problem)
+                : HomeRequest.Of(call, items.Select(static item => item.Input)) is { } home ? home.TransactAsync(request!.Body)
+                : AnswerAsync(call, items, request!.Body));
         }
     }
 

@@ -19,7 +19,7 @@ namespace RaftCluster.Node.Http.Sites;
 /// <param name="site">The row's home.</param>
 /// <param name="key">The row's key; empty for a new row.</param>
 /// <param name="table">The table.</param>
-internal sealed class HomeRequest(Call call, SiteRow site, byte[] key, string table)
+internal sealed partial class HomeRequest(Call call, SiteRow site, byte[] key, string table)
 {
     /// <summary>Parameters that are of this cluster, or are sent as headers.</summary>
     private static readonly string[] _own = ["if-match", "wait", "session", "site", "forward", "consistency", "fallback", "max-staleness"];
@@ -81,7 +81,7 @@ internal sealed class HomeRequest(Call call, SiteRow site, byte[] key, string ta
             return;
         }
 
-        var before = Find(key).Row;
+        var before = Find(key);
         var (answer, failure) = await SendAsync(call.Method, Target(), sent, match, deadline);
         if (answer is null)
         {
@@ -91,13 +91,6 @@ internal sealed class HomeRequest(Call call, SiteRow site, byte[] key, string ta
 
         using (answer)
         {
-            if (answer.StatusCode is HttpStatusCode.Unauthorized or HttpStatusCode.Forbidden)
-            {
-                // The client's token was good for this here: what lacks is this site's own.
-                await call.RefuseAsync(Away($"the row is written at the site {site.Name}, which refuses this one's token: see --site-tokens; nothing was done"));
-                return;
-            }
-
             await (call.IsWrite && (int)answer.StatusCode is StatusCodes.Status200OK or StatusCodes.Status201Created
                 ? ShowWrittenAsync(answer, before, deadline)
                 : RelayAsync(answer));
@@ -153,6 +146,13 @@ internal sealed class HomeRequest(Call call, SiteRow site, byte[] key, string ta
             try
             {
                 var answer = await client.SendAsync(site.Name, request, HttpCompletionOption.ResponseContentRead, deadline.Token);
+                if (answer.StatusCode is HttpStatusCode.Unauthorized or HttpStatusCode.Forbidden)
+                {
+                    // The client's token was good for this here: what lacks is this site's own.
+                    answer.Dispose();
+                    return (null, Away($"the row is written at the site {site.Name}, which refuses this one's token: see --site-tokens; nothing was done"));
+                }
+
                 if (answer.StatusCode >= HttpStatusCode.InternalServerError)
                 {
                     client.Avoid(url);
@@ -218,18 +218,15 @@ internal sealed class HomeRequest(Call call, SiteRow site, byte[] key, string ta
     {
         var body = JsonNode.Parse(await answer.Content.ReadAsByteArrayAsync(call.Aborted))!.AsObject();
         var written = (long)body["revision"]!;
-        if (!await ArriveAsync(written, deadline))
+        if (await ArriveAsync(written, deadline) is not { } arrived)
         {
-            await call.RefuseAsync(new Problem(ProblemCode.DurabilityTimeout, $"the write is applied at the site {site.Name}, and has not come here yet")
-            {
-                Outcome = ProblemOutcome.Applied,
-            });
+            await call.RefuseAsync(NotArrived());
             return;
         }
 
-        var (row, revision) = Find(key.Length > 0 ? key : Encoding.UTF8.GetBytes((string?)body["key"] ?? ""));
+        var row = Find(key.Length > 0 ? key : Encoding.UTF8.GetBytes((string?)body["key"] ?? ""));
         // With the revision of a later write, the client's next If-Match would overwrite what it has never read.
-        revision = row is null ? revision : await IsOwnAsync(row, before, answer, deadline) ? row.Revision : row.Revision - 1;
+        var revision = row is not null && await IsOwnAsync(row, before, answer, deadline) ? row.Revision : arrived;
         body["revision"] = revision;
         call.SetHeaders((int)answer.StatusCode, revision);
         if (row is not null && body.ContainsKey("version"))
@@ -250,10 +247,10 @@ internal sealed class HomeRequest(Call call, SiteRow site, byte[] key, string ta
         await call.EndAsync(Encoding.UTF8.GetBytes(body.ToJsonString()));
     }
 
-    private (Row? Row, long Revision) Find(byte[] wanted)
+    private Row? Find(byte[] wanted)
     {
         using var rows = call.Api.Store.Read();
-        return (wanted.Length == 0 ? null : rows.Get(table, wanted, rows.Position.Revision), rows.Position.Revision);
+        return wanted.Length == 0 ? null : rows.Get(table, wanted, rows.Position.Revision);
     }
 
     /// <summary>Whether the row here is the one that this request wrote, and not that of a later writer.</summary>
@@ -269,16 +266,17 @@ internal sealed class HomeRequest(Call call, SiteRow site, byte[] key, string ta
     }
 
     /// <summary>Waits until what the other site had at a revision is here.</summary>
-    private async ValueTask<bool> ArriveAsync(long revision, Deadline deadline)
+    /// <returns>A revision of this cluster that has it, and is no row's own; null when the time is over first.</returns>
+    private async ValueTask<long?> ArriveAsync(long revision, Deadline deadline)
     {
         while (!deadline.IsOver)
         {
             long next;
             using (var rows = call.Api.Store.Read())
             {
-                if (SiteRow.Read(rows, site.Name)?.Position >= revision)
+                if (SiteRow.Read(rows, site.Name) is { } now && now.Position >= revision && now.Copied.Any(copy => copy.Table == table))
                 {
-                    return true;
+                    return now.Revision;
                 }
 
                 next = rows.Position.Revision + 1;
@@ -287,8 +285,11 @@ internal sealed class HomeRequest(Call call, SiteRow site, byte[] key, string ta
             _ = await call.Api.Gate.WaitForRevisionAsync(next, deadline.Token);
         }
 
-        return false;
+        return null;
     }
+
+    private Problem NotArrived() =>
+        new(ProblemCode.DurabilityTimeout, $"the write is applied at the site {site.Name}, and has not come here yet") { Outcome = ProblemOutcome.Applied };
 
     /// <summary>Hands on what the other site says; its revisions and tags would mean other rows here.</summary>
     private async ValueTask RelayAsync(HttpResponseMessage answer)

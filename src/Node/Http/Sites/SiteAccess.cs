@@ -12,6 +12,17 @@ internal static class SiteAccess
     /// <summary>The changes for a site hold only the tables that are shared with it.</summary>
     public static Caller? OfChanges(Call call, Caller site) => SitePath.Read(call, out var name) is null && name == site.Name ? site with { Right = Right.Admin } : null;
 
+    /// <summary>The token counts as one that is limited to the tables that are shared with the site.</summary>
+    public static Caller? OfTransactions(Call call, Caller site)
+    {
+        using var rows = call.Api.Store.Read();
+        var shared = SharedChanges.Tables(rows, call.Api.Definitions).Where(table => table.Definition.Sites.Contains(site.Name)).ToList();
+        // No limit at all would open everything.
+        return shared.Count > 0 && SiteRow.Read(rows, site.Name) is not null
+            ? site with { Right = Right.Write, On = [.. shared.Select(static table => new Scope(table.Name, ""))] }
+            : null;
+    }
+
     /// <summary>The token counts as one that is limited to the table, if that is shared with the site.</summary>
     public static Caller? OfRows(Call call, Caller site)
     {

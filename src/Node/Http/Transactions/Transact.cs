@@ -1,4 +1,5 @@
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Http.Sites;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
@@ -31,6 +32,7 @@ internal static class Transact
 
             await (problem is not null ? call.RefuseAsync(problem)
                 : TransactionQuery.IsOne(call, input!) ? TransactionRead.AnswerAsync(call, input!, request!.Body)
+                : HomeRequest.Of(call, [input!]) is { } home ? home.TransactAsync(request!.Body)
                 : Writes.AnswerAsync(call, new TransactionWrite(input!), request!.Body));
         }
     }
