@@ -24,7 +24,7 @@ internal sealed class RaftSites(string program, string folder, int nodes) : ISit
     }
 
     public Task ImportAsync(int rows, CancellationToken stop) =>
-        _first.ImportAsync("/v1/txn", "then", rows, static key => $$"""{"op":"put","table":"bench","key":"{{key}}","value":{{JsonServer.Row}}}""", stop);
+        _first.ImportAsync("/v1/txn?wait=60s", "then", rows, static key => $$"""{"op":"put","table":"bench","key":"{{key}}","value":{{JsonServer.Row}}}""", stop);
 
     public async Task LinkAsync(CancellationToken stop)
     {
