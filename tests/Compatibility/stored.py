@@ -25,17 +25,19 @@ def check_data(programs, folder):
         for name, port in nodes.items():
             yield from compare(f"{name} as stored", get(port, "/v1/cluster"))
         yield from compare("all rows first", get(nodes["n1"], "/v1/changes?from=0&wait=30s&consistency=local"))
+        yield from differences("tables", ANSWERS["the picture"]["tables"], get(nodes["n1"], "/v1/tables?consistency=local"))
 
         cluster.elect()
+        # After this, time changes no answer, however slow the machine is.
+        wait("the end of the lease of 30 s", lambda: ask(nodes["n1"], "GET", "/v1/kv/leased%2Fshort")[0] == 404)
         yield from compare("members", get(nodes["n1"], "/v1/members")["members"])
         for port in cluster.ports:
-            yield from compare("the picture", all_rows(port, SAMPLE["revision"]))
+            yield from compare_rows("the picture", port, SAMPLE["revision"])
         for revision in SAMPLE["old"]:
-            yield from compare(f"the picture at revision {revision}", all_rows(nodes["n2"], revision))
+            yield from compare_rows(f"the picture at revision {revision}", nodes["n2"], revision)
         yield from compare("the feed", feed(nodes["n3"], SAMPLE["oldest"] + 1, SAMPLE["revision"]))
         yield from check_requests(cluster.ports)
 
-        wait("the end of the lease of 30 s", lambda: ask(nodes["n1"], "GET", "/v1/kv/leased%2Fshort")[0] == 404)
         status, _, _ = ask(nodes["n2"], "PUT", "/v1/kv/after", b"new", {"Raft-Durability": "all"})
         yield from compare("a new write", status)
         wait("equal state hashes", lambda: len({get(port, "/v1/cluster")["stateHash"] for port in cluster.ports}) == 1)
@@ -71,13 +73,16 @@ def check_backups(programs, folder):
             cluster.raftctl("backup", "verify", *files)
             cluster.raftctl("backup", "restore", *files, "--data", cluster.folder / "r1", "--node", "r1", *addresses(PORTS[0]))
             first = cluster.start("r1")
-            yield from compare(f"{name} as restored", get(first, "/v1/cluster"))
+            status = get(first, "/v1/cluster")
+            # A single node leads at once, so on a slow machine the lease of 30 s may have ended already.
+            lease_ended = expected["revision"] == SAMPLE["revision"] == status["revision"] - 1
+            yield from differences(name, without(expected, "revision", "stateHash") if lease_ended else expected, status)
             yield from compare(f"{name}: the feed", feed(first, expected["oldestRevision"] + 1, expected["revision"]))
             for number in range(2, size + 1):
                 cluster.start(f"r{number}", "--join", f"http://127.0.0.1:{first}")
             for port in cluster.ports:
                 wait(f"all rows on port {port}", lambda: get(port, "/v1/cluster")["revision"] >= expected["revision"])
-                yield from compare(f"{name}: the picture", all_rows(port, expected["revision"]))
+                yield from compare_rows(f"{name}: the picture", port, expected["revision"])
             yield from compare(f"{name}: a new write", ask(first, "PUT", "/v1/kv/after", b"new")[0])
 
 
@@ -130,6 +135,17 @@ def feed(port, first, last):
 
 def compare(name, actual):
     return differences(name, ANSWERS[name], actual)
+
+
+def compare_rows(name, port, revision):
+    # Nodes tell the sizes of tables at the newest revision only.
+    tables = ANSWERS[name]["tables"]
+    tables = tables | {"items": [without(table, "rows", "bytes") for table in tables["items"]]}
+    return differences(name, ANSWERS[name] | {"tables": tables}, all_rows(port, revision))
+
+
+def without(record, *names):
+    return {name: value for name, value in record.items() if name not in names}
 
 
 def differences(path, expected, actual):
