@@ -46,7 +46,8 @@ public sealed class EtcdctlTests(SharedCluster shared) : SharedClusterTests(shar
     {
         Assert.Equal(3, Json(await RunAsync("member list -w json")).GetProperty("members").GetArrayLength());
         Assert.Equal(3, (await RunAsync("endpoint status")).Count(static letter => letter == '\n'));
-        var hashes = (await RunAsync("endpoint hashkv")).Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(static line => line.Split(", ")[1]);
+        var common = await Cluster.SameStateAsync(1, TestCluster.StartBound);
+        var hashes = (await RunAsync($"endpoint hashkv --rev={common}")).Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(static line => line.Split(", ")[1]);
         Assert.Single(hashes.Distinct());
         await RunAsync("endpoint health");
         Assert.Equal("", await RunAsync("alarm list"));
@@ -66,5 +67,5 @@ public sealed class EtcdctlTests(SharedCluster shared) : SharedClusterTests(shar
 
     private Task<string> RunAsync(string command, string? input = null) => Tool.RunAsync(_program, Arguments(command), input);
 
-    private string[] Arguments(string command) => ["--endpoints", Cluster.Endpoints, .. command.Split(' ')];
+    private string[] Arguments(string command) => ["--endpoints", Cluster.Endpoints, "--dial-timeout=1m", "--command-timeout=1m", .. command.Split(' ')];
 }

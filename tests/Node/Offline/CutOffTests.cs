@@ -50,12 +50,12 @@ public sealed class CutOffTests : IAsyncLifetime
         await LostCluster.MakeAsync(whole, "n2", term: 3, entries: 9);
         var before = await File.ReadAllBytesAsync(Path.Combine(whole, "identity.json"), TestContext.Current.CancellationToken);
         var met = new HashSet<string>();
-        for (var number = 1; ; number++)
+        foreach (var (number, cut) in Cuts("identity.json", "configuration").Index())
         {
             var data = _folder.Sub($"{number}/n2");
             Copy(whole, data);
             string[] recover = ["recover", "--data", data, "--i-accept-data-loss"];
-            if (await CutAsync(data, number, met, recover) is ExitCode.Ok)
+            if (await CutAsync(data, cut, met, recover) is ExitCode.Ok)
             {
                 break;
             }
@@ -86,11 +86,11 @@ public sealed class CutOffTests : IAsyncLifetime
         var (backup, reached) = await BackUpAsync();
         var before = await File.ReadAllBytesAsync(backup, TestContext.Current.CancellationToken);
         var met = new HashSet<string>();
-        for (var number = 1; ; number++)
+        foreach (var (number, cut) in Cuts("identity.json").Index())
         {
             var data = _folder.Sub($"{number}/n1");
             string[] restore = ["backup", "restore", backup, "--node", "n1", "--data", data];
-            if (await CutAsync(data, number, met, restore) is ExitCode.Ok)
+            if (await CutAsync(data, cut, met, restore) is ExitCode.Ok)
             {
                 Assert.Equal(reached, await RowsAsync(data));
                 break;
@@ -130,11 +130,15 @@ public sealed class CutOffTests : IAsyncLifetime
         return storage.Rows.Applied;
     }
 
+    /// <summary>RocksDB makes more calls in one run than in the next, so counting may step over one. The renames that decide are aimed at by name.</summary>
+    private static IEnumerable<(string? Renamed, int Number)> Cuts(params string?[] renamed) =>
+        renamed.Select(file => (file, 1)).Concat(Enumerable.InfiniteSequence(1, 1).Select(number => ((string?)null, number)));
+
     /// <summary>Runs it until right before a call on files of a folder.</summary>
     /// <returns>Its exit code: that of one that was killed, or the one of success, when it made fewer such calls.</returns>
-    private async Task<int> CutAsync(string data, int number, HashSet<string> met, string[] words)
+    private async Task<int> CutAsync(string data, (string? Renamed, int Number) cut, HashSet<string> met, string[] words)
     {
-        NodeShim.EndBefore(_folder.Path, Program, All, data, number);
+        NodeShim.EndBefore(_folder.Path, Program, cut.Renamed is null ? All : DiskCalls.Rename, cut.Renamed ?? data, cut.Number);
         var code = await RunAsync(words);
         if (code == Killed)
         {

@@ -35,7 +35,8 @@ internal sealed class OneWayNetwork : IAsyncDisposable
             await cluster.StartAsync(member.Id, with: network.Route(member.Id));
         }
 
-        await cluster.CountAsync();
+        // A node that is cut off never catches up.
+        await (cut is null ? cluster.CountAsync() : Task.CompletedTask);
         return network;
     }
 
