@@ -46,12 +46,13 @@ internal static partial class BenchCommand
         };
         var output = new Option<string?>("--output") { Description = "Where the JSON report goes." };
         var program = ProgramOption();
+        var beside = new Option<string[]>("--beside") { Description = "Another build of the node, which takes turns with it; may be repeated." };
         var etcd = new Option<string>("--etcd") { Description = "The etcd program.", DefaultValueFactory = _ => "etcd" };
 
         var command = new Command("run", "Measures.")
         {
             against, api, etcdApi, duration, warmUp, clients, connections, works, vias, keySize, valueSize, keys, repeat,
-            noCeiling, folder, output, program, etcd,
+            noCeiling, folder, output, program, beside, etcd,
         };
         command.Validators.Add(parsed =>
         {
@@ -88,6 +89,7 @@ internal static partial class BenchCommand
             Folder = Path.Combine(parsed.GetRequiredValue(folder), $"raftcluster-bench-{Environment.ProcessId}"),
             Output = parsed.GetValue(output),
             Program = parsed.GetValue(program),
+            Beside = parsed.GetValue(beside) ?? [],
             EtcdProgram = parsed.GetRequiredValue(etcd),
         }).MeasureAsync(stop)));
         return command;

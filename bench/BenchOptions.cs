@@ -56,6 +56,9 @@ internal sealed record BenchOptions
     /// <summary>The built node; null to look beside this program's project.</summary>
     public required string? Program { get; init; }
 
+    /// <summary>Other builds of the node, which take turns with it.</summary>
+    public required IReadOnlyList<string> Beside { get; init; }
+
     /// <summary>The etcd program.</summary>
     public required string EtcdProgram { get; init; }
 }

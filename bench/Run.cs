@@ -90,6 +90,8 @@ internal sealed class Run(BenchOptions options)
                 products.Add(new RaftServers(options.Program ?? Repository.Node(), Path.Combine(options.Folder, "raft")) { Dialect = options.Api });
             }
 
+            products.AddRange(options.Beside.Select((program, at) =>
+                new RaftServers(program, Path.Combine(options.Folder, $"beside-{at + 1}")) { Dialect = options.Api, Name = $"beside-{at + 1}" }));
             if (options.Against is "etcd" or "both")
             {
                 Console.WriteLine($"etcd is version {EtcdServers.VersionOf(options.EtcdProgram)}.");

@@ -17,7 +17,7 @@ internal sealed class RaftServers(string program, string folder, params string[]
     private readonly HttpClient _http = new() { Timeout = TimeSpan.FromSeconds(5) };
 
     /// <inheritdoc/>
-    public string Name => "raftcluster";
+    public string Name { get; init; } = "raftcluster";
 
     /// <inheritdoc/>
     public IDialect Dialect { get; init; } = Dialects.Raft;
