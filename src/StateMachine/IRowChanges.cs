@@ -10,6 +10,9 @@ internal interface IRowChanges
     /// <param name="isLast">No other follows in this entry, so what this one does need not be found again.</param>
     void Begin(bool isLast);
 
+    /// <summary>Says that a row will be looked up in this entry. It lets go of the row found last.</summary>
+    void Expect(ReadOnlySpan<byte> table, ReadOnlySpan<byte> key);
+
     /// <summary>Looks a row up, and takes hold of it for <see cref="Write"/> or <see cref="Remove"/>.</summary>
     RowMetadata Find(ReadOnlySpan<byte> table, ReadOnlySpan<byte> key);
 

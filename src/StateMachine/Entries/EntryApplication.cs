@@ -93,6 +93,7 @@ internal sealed partial class EntryApplication
 #endif
         outcomes = new Outcome[reader.Header.Count];
         _kept.Begin();
+        _rows.Expect(reader);
         for (var i = 0; reader.Next(out var transaction); i++)
         {
             _rows.Begin(isLast: i == outcomes.Length - 1);
@@ -237,6 +238,7 @@ internal sealed partial class EntryApplication
 
     private Outcome Transact(ref AppliedPosition position, Transaction transaction, ReadOnlySpan<Fence> fences)
     {
+        _rows.Expect(transaction);
         var overlay = new Overlay(_rows, position);
         var outcome = TransactionEvaluation.Run(transaction, overlay, _guards, fences, _shared);
         if (outcome is not Outcome.Transacted transacted)

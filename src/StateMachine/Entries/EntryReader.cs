@@ -52,6 +52,25 @@ public ref struct EntryReader
         return true;
     }
 
+    /// <summary>Reads the next put or delete without a frame. It passes over all else, which costs objects to read.</summary>
+    internal bool NextOfOneRow(out TransactionView write)
+    {
+        for (; _left > 0; _left--)
+        {
+            var ahead = _reader;
+            var next = ahead.Narrow(ahead.U32("transaction length"), "transaction");
+            if (EntryCodec.ReadKind(ref next, Header.Format) is CommandKind.Put or CommandKind.Delete)
+            {
+                return Next(out write);
+            }
+
+            _reader = ahead;
+        }
+
+        write = default;
+        return false;
+    }
+
     private static TransactionView ReadPut(scoped ref SpanReader reader, TransactionFrame? frame)
     {
         var table = reader.ReadTableBytes();

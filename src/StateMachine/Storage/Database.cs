@@ -147,6 +147,42 @@ internal sealed unsafe partial class Database
         return new PinnedValue(slice);
     }
 
+    /// <summary>Reads the newest values of some keys in one search.</summary>
+    /// <param name="family">Their family.</param>
+    /// <param name="bytes">Holds the keys.</param>
+    /// <param name="keys">The place of each key.</param>
+    /// <param name="values">Takes a value for each key. The caller disposes of them, also after a failure.</param>
+    public void Get(Family family, ReadOnlySpan<byte> bytes, ReadOnlySpan<Range> keys, Span<PinnedValue> values)
+    {
+        var starts = stackalloc byte*[keys.Length];
+        var lengths = stackalloc nuint[keys.Length];
+        var slices = stackalloc nint[keys.Length];
+        var errors = stackalloc nint[keys.Length];
+        fixed (byte* start = bytes)
+        {
+            for (var at = 0; at < keys.Length; at++)
+            {
+                var (offset, length) = keys[at].GetOffsetAndLength(bytes.Length);
+                starts[at] = start + offset;
+                lengths[at] = (nuint)length;
+            }
+
+            RocksApi.rocksdb_batched_multi_get_cf(_handle, _latest, _families[(int)family], (nuint)keys.Length, starts, lengths, slices, errors, isSorted: 0);
+        }
+
+        RocksException? failure = null;
+        for (var at = 0; at < keys.Length; at++)
+        {
+            values[at] = new PinnedValue(slices[at]);
+            failure = errors[at] == 0 ? failure : RocksException.From(errors[at]);
+        }
+
+        if (failure is not null)
+        {
+            throw StorageFailure.From(Folder, failure);
+        }
+    }
+
     /// <summary>Writes a batch atomically, into memory: the Raft log is the write-ahead log.</summary>
     public void Write(WriteBatch batch)
     {

@@ -18,6 +18,9 @@ internal sealed class HotRows
     private const int Granularity = 64;
 
     private readonly Place[] _places = new Place[Sets * PlacesOfSet];
+
+    // A part of each key's hash. They fit the processor's cache, so a row that is not here costs no look at four others.
+    private readonly ushort[] _tags = new ushort[Sets * PlacesOfSet];
     private int _next;
 
     /// <summary>Looks for a row.</summary>
@@ -41,7 +44,7 @@ internal sealed class HotRows
     /// <summary>Notes what a row is now.</summary>
     public void Set(ReadOnlySpan<byte> rowKey, in RowMetadata held, ReadOnlySpan<byte> record)
     {
-        var at = Find(rowKey, out var set);
+        var at = Find(rowKey, out var hash);
         var length = rowKey.Length + record.Length;
         if (length > LongestRow)
         {
@@ -49,7 +52,9 @@ internal sealed class HotRows
             return;
         }
 
-        ref var place = ref _places[at >= 0 ? at : Free(set)];
+        at = at >= 0 ? at : Free(SetOf(hash));
+        _tags[at] = TagOf(hash);
+        ref var place = ref _places[at];
         if (place.Bytes is null || place.Bytes.Length < length)
         {
             place.Bytes = GC.AllocateUninitializedArray<byte>((length + Granularity - 1) / Granularity * Granularity);
@@ -72,6 +77,10 @@ internal sealed class HotRows
     /// <summary>Forgets a row.</summary>
     public void Remove(ReadOnlySpan<byte> rowKey) => Empty(Find(rowKey, out _));
 
+    private static int SetOf(ulong hash) => (int)(hash % Sets) * PlacesOfSet;
+
+    private static ushort TagOf(ulong hash) => (ushort)(hash >> 48);
+
     private void Empty(int at)
     {
         if (at >= 0)
@@ -82,14 +91,15 @@ internal sealed class HotRows
 
     /// <summary>The place of a row; -1 for none.</summary>
     /// <param name="rowKey">Its key.</param>
-    /// <param name="set">The first of the places that it may have.</param>
-    private int Find(ReadOnlySpan<byte> rowKey, out int set)
+    /// <param name="hash">The key's hash.</param>
+    private int Find(ReadOnlySpan<byte> rowKey, out ulong hash)
     {
-        set = (int)(XxHash3.HashToUInt64(rowKey) % Sets) * PlacesOfSet;
+        hash = XxHash3.HashToUInt64(rowKey);
+        var set = SetOf(hash);
         for (var at = set; at < set + PlacesOfSet; at++)
         {
             ref readonly var place = ref _places[at];
-            if (place.Length > 0 && place.Bytes.AsSpan(0, place.KeyLength).SequenceEqual(rowKey))
+            if (_tags[at] == TagOf(hash) && place.Length > 0 && place.Bytes.AsSpan(0, place.KeyLength).SequenceEqual(rowKey))
             {
                 return at;
             }

@@ -9,11 +9,13 @@ internal sealed partial class RowChanges(Database database, EntryBatch batch, Ta
     private readonly ByteArena _arena = new();
     private readonly PendingRows _pending = new();
     private readonly HotRows _hot = new();
+    private readonly FetchedRows _fetched = new(database);
     private byte[] _key = new byte[RowKey.UsualLength];
     private byte[] _historyKey = new byte[HistoryKey.UsualLength];
     private readonly LeaseIndex _leases = new(database, batch);
     private long _revision = revision;
     private bool _isLast;
+    private bool _hasExpected;
 
     // Whether something was noted of rows that is not written yet.
     private bool _isHotAhead;
@@ -36,7 +38,24 @@ internal sealed partial class RowChanges(Database database, EntryBatch batch, Ta
 
     public TableSize SizeOf(ReadOnlySpan<byte> table) => sizes.Of(table);
 
-    public void Begin(bool isLast) => _isLast = isLast;
+    public void Begin(bool isLast) => (_isLast, _hasExpected) = (isLast, false);
+
+    public void Expect(ReadOnlySpan<byte> table, ReadOnlySpan<byte> key)
+    {
+        Release();
+        if (!_hasExpected)
+        {
+            _fetched.MakeRoom();
+            _hasExpected = true;
+        }
+
+        _keyLength = RowKey.Write(ref _key, table, key);
+        var rowKey = _key.AsSpan(0, _keyLength);
+        if (!_hot.TryGet(rowKey, out _, out _))
+        {
+            _fetched.Expect(rowKey);
+        }
+    }
 
     public RowMetadata Find(ReadOnlySpan<byte> table, ReadOnlySpan<byte> key)
     {
@@ -58,6 +77,12 @@ internal sealed partial class RowChanges(Database database, EntryBatch batch, Ta
         if (_hot.TryGet(rowKey, out var held, out _copied))
         {
             return held;
+        }
+
+        if (_fetched.TryGet(rowKey, out var fetched))
+        {
+            _copied = fetched.Record;
+            return fetched.Held;
         }
 
         _stored = database.Get(Family.Rows, rowKey);
@@ -150,6 +175,7 @@ internal sealed partial class RowChanges(Database database, EntryBatch batch, Ta
 
         Cleared = _written;
         _pending.Clear();
+        _fetched.Clear();
         _leases.Clear();
         _arena.Reset();
     }

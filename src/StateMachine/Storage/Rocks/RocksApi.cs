@@ -285,6 +285,10 @@ internal static unsafe partial class RocksApi
     public static partial void rocksdb_release_snapshot(nint database, nint snapshot);
 
     [LibraryImport(Library)]
+    public static partial void rocksdb_batched_multi_get_cf(
+        nint database, nint options, nint family, nuint count, byte** keys, nuint* keyLengths, nint* values, nint* errors, byte isSorted);
+
+    [LibraryImport(Library)]
     public static partial nint rocksdb_get_pinned_cf(nint database, nint options, nint family, byte* key, nuint keyLength, nint* error);
 
     [LibraryImport(Library), SuppressGCTransition]

@@ -1,0 +1,29 @@
+using System.Text;
+
+namespace RaftCluster.StateMachine;
+
+/// <summary>Tells the rows which of them are about to be written, so that they are searched for together. It decides nothing.</summary>
+internal static class Lookahead
+{
+    /// <summary>Names the rows of an entry's single puts and deletes.</summary>
+    public static void Expect(this IRowChanges rows, EntryReader entry)
+    {
+        while (entry.Header.Count > 1 && entry.NextOfOneRow(out var write))
+        {
+            rows.Expect(write.Table, write.Key);
+        }
+    }
+
+    /// <summary>Names the rows that a transaction puts when its conditions hold.</summary>
+    public static void Expect(this IRowChanges rows, Transaction transaction)
+    {
+        Span<byte> table = stackalloc byte[FieldLimits.MaximumTableLength];
+        foreach (var operation in transaction.Then)
+        {
+            if (operation is Operation.Put put)
+            {
+                rows.Expect(table[..Encoding.UTF8.GetBytes(put.Table, table)], put.Key.Span);
+            }
+        }
+    }
+}
