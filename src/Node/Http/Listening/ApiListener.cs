@@ -57,7 +57,7 @@ internal sealed class ApiListener : IDisposable
         {
             at.Protocols = HttpProtocols.Http1AndHttp2;
             BareServer.Protect(at, protection, isSecure: true);
-            at.Use(AuthorityReader.Before);
+            at.Use(AuthorityReader.Before).Use(GatheredOutput.Before);
         }
 
         void Clear(ListenOptions at, HttpProtocols version)
@@ -66,7 +66,7 @@ internal sealed class ApiListener : IDisposable
             BareServer.Protect(at, protection, isSecure: false);
             if (version == HttpProtocols.Http2)
             {
-                at.Use(AuthorityReader.Before);
+                at.Use(AuthorityReader.Before).Use(GatheredOutput.Before);
             }
         }
     }

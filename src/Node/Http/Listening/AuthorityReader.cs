@@ -40,7 +40,7 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
     /// <summary>Puts it between a connection and the server.</summary>
     public static ConnectionDelegate Before(ConnectionDelegate next) => connection =>
     {
-        connection.Transport = new Duplex(new AuthorityReader(connection.Transport.Input), connection.Transport.Output);
+        connection.Transport = new DuplexPipe(new AuthorityReader(connection.Transport.Input), connection.Transport.Output);
         return next(connection);
     };
 
@@ -226,6 +226,4 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
         (changed[0], changed[1], changed[2]) = ((byte)(length >> 16), (byte)(length >> 8), (byte)length);
         return changed;
     }
-
-    private sealed record Duplex(PipeReader Input, PipeWriter Output) : IDuplexPipe;
 }

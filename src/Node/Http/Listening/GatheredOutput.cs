@@ -1,0 +1,94 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
+
+namespace RaftCluster.Node.Http.Listening;
+
+/// <summary>
+/// Sends the answers of an HTTP/2 connection together. The server flushes each answer by itself, and a write to a socket costs more than
+/// a small read does. So a flush goes behind the work that waits already, which adds its answers.
+/// </summary>
+internal static class GatheredOutput
+{
+    private static readonly PipeOptions _options = new(
+        readerScheduler: new BehindWaitingWork(), writerScheduler: PipeScheduler.ThreadPool, useSynchronizationContext: false);
+
+    /// <summary>How long a client has to take the last answers of a connection that ends.</summary>
+    private static readonly TimeSpan _lastBytes = TimeSpan.FromMinutes(1);
+
+    /// <summary>Puts it between a connection and the server.</summary>
+    public static ConnectionDelegate Before(ConnectionDelegate next) => async connection =>
+    {
+        if (connection.Features.Get<ITlsApplicationProtocolFeature>() is { } tls && !tls.ApplicationProtocol.Span.SequenceEqual("h2"u8))
+        {
+            await next(connection);
+            return;
+        }
+
+        var (transport, answers) = (connection.Transport, new Pipe(_options));
+        var sending = SendAsync(answers.Reader, transport.Output);
+        connection.Transport = new DuplexPipe(transport.Input, answers.Writer);
+        try
+        {
+            await next(connection);
+        }
+        finally
+        {
+            await answers.Writer.CompleteAsync();
+            try
+            {
+                await sending.WaitAsync(_lastBytes);
+            }
+            catch (TimeoutException)
+            {
+                connection.Abort();
+                await sending;
+            }
+
+            connection.Transport = transport;
+        }
+    };
+
+    private static async Task SendAsync(PipeReader answers, PipeWriter output)
+    {
+        try
+        {
+            ReadResult read;
+            do
+            {
+                read = await answers.ReadAsync();
+                foreach (var part in read.Buffer)
+                {
+                    output.Write(part.Span);
+                }
+
+                answers.AdvanceTo(read.Buffer.End);
+            }
+            while (!(await output.FlushAsync()).IsCompleted && !read.IsCompleted);
+        }
+        catch (Exception gone) when (gone is IOException or OperationCanceledException)
+        {
+            // The server learns from its input that the client is gone.
+        }
+        finally
+        {
+            await answers.CompleteAsync();
+        }
+    }
+
+    private sealed class BehindWaitingWork : PipeScheduler
+    {
+        public override void Schedule(Action<object?> action, object? state)
+        {
+            if (System.Threading.ThreadPool.PendingWorkItemCount == 0)
+            {
+                action(state);
+            }
+            else
+            {
+                _ = System.Threading.ThreadPool.UnsafeQueueUserWorkItem(action, state, preferLocal: false);
+            }
+        }
+    }
+}
