@@ -188,6 +188,7 @@ internal sealed class ChangeHub : IAsyncDisposable
     {
         try
         {
+            var rests = new Gathering();
             while (true)
             {
                 await SomebodyAsync().WaitAsync(_stop.Token);
@@ -202,7 +203,7 @@ internal sealed class ChangeHub : IAsyncDisposable
 
                 // What is there is read without a rest: who keeps up with it must not be kept back.
                 WakeTouched();
-                var gathering = hasMore ? TimeSpan.Zero : Gathering.After(Time.GetElapsedTime(begun));
+                var gathering = hasMore ? TimeSpan.Zero : rests.Next(Time.GetElapsedTime(begun));
                 if (gathering > TimeSpan.Zero)
                 {
                     await Task.Delay(gathering, Time, _stop.Token);

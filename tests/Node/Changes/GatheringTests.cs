@@ -15,4 +15,13 @@ public sealed class GatheringTests
     [InlineData(10_000_000, 200)]
     public void What_took_long_rests_long_and_what_is_quick_does_not(int microseconds, double milliseconds) =>
         Assert.Equal(TimeSpan.FromMilliseconds(milliseconds), Gathering.After(TimeSpan.FromMicroseconds(microseconds)));
+
+    [Fact]
+    public void One_long_pass_delays_nobody_and_two_do()
+    {
+        var rests = new Gathering();
+        double[] passes = [0.05, 10, 0.05, 10, 10];
+
+        Assert.Equal([0, 0, 0, 0, 90], passes.Select(took => rests.Next(TimeSpan.FromMilliseconds(took)).TotalMilliseconds).ToArray());
+    }
 }
