@@ -40,7 +40,7 @@ internal sealed class EtcdMethods
         (Grpc, Json) = (_byGrpc.ToFrozenDictionary(StringComparer.Ordinal), _byJson.ToFrozenDictionary(StringComparer.Ordinal));
     }
 
-    /// <summary>By <c>package.Service/Method</c>.</summary>
+    /// <summary>By <c>/package.Service/Method</c>.</summary>
     public FrozenDictionary<string, EtcdMethod> Grpc { get; }
 
     /// <summary>By what follows <c>/v3/</c>.</summary>
@@ -103,10 +103,10 @@ internal sealed class EtcdMethods
     private void AddCluster(ClusterService service)
     {
         Add("Cluster/MemberList", "cluster/member/list", MemberListRequest.Parser, service.ListAsync);
-        Add("Cluster/MemberAdd", "cluster/member/add", MemberAddRequest.Parser, ClusterService.RefuseAsync);
-        Add("Cluster/MemberRemove", "cluster/member/remove", MemberRemoveRequest.Parser, ClusterService.RefuseAsync);
-        Add("Cluster/MemberUpdate", "cluster/member/update", MemberUpdateRequest.Parser, ClusterService.RefuseAsync);
-        Add("Cluster/MemberPromote", "cluster/member/promote", MemberPromoteRequest.Parser, ClusterService.RefuseAsync);
+        Add("Cluster/MemberAdd", "cluster/member/add", MemberAddRequest.Parser, ClusterService.AddAsync);
+        AddForLeader("Cluster/MemberRemove", "cluster/member/remove", MemberRemoveRequest.Parser, MemberRemoveResponse.Parser, service.RemoveAsync);
+        AddForLeader("Cluster/MemberUpdate", "cluster/member/update", MemberUpdateRequest.Parser, MemberUpdateResponse.Parser, service.UpdateAsync);
+        AddForLeader("Cluster/MemberPromote", "cluster/member/promote", MemberPromoteRequest.Parser, MemberPromoteResponse.Parser, service.PromoteAsync);
     }
 
     private void AddAuth(AuthService service, UserService users)
@@ -137,6 +137,9 @@ internal sealed class EtcdMethods
         foreach (var (method, action) in ((string, string)[])
         [
             ("KV/Compact", "compact"),
+            ("Cluster/MemberRemove", "member.remove"),
+            ("Cluster/MemberUpdate", "member.change"),
+            ("Cluster/MemberPromote", "member.change"),
             ("Maintenance/MoveLeader", "leader.transfer"),
             ("Maintenance/Snapshot", "backup"),
             ("Auth/UserAdd", "token.create"),
@@ -146,7 +149,7 @@ internal sealed class EtcdMethods
             ("Auth/UserDelete", "token.revoke"),
         ])
         {
-            _byGrpc[$"etcdserverpb.{method}"].Action = action;
+            _byGrpc[$"/etcdserverpb.{method}"].Action = action;
         }
     }
 
@@ -158,10 +161,13 @@ internal sealed class EtcdMethods
     private void AddForLeader<T, TAnswer>(
         string grpc, string json, MessageParser<T> parser, MessageParser<TAnswer> answers, Func<EtcdCall, T, ValueTask<Reply>> answer)
         where T : class, IMessage<T>
-        where TAnswer : class, IMessage<TAnswer> =>
+        where TAnswer : class, IMessage<TAnswer>
+    {
+        var path = $"/etcdserverpb.{grpc}";
         Add(grpc, json, parser, (call, request) => request.CalculateSize() > EtcdLimits.LongestRequest
             ? new(EtcdStatus.RequestTooLarge)
-            : _leader.AnswerAsync(call, $"/etcdserverpb.{grpc}", request, answers, () => answer(call, request)));
+            : _leader.AnswerAsync(call, path, request, answers, () => answer(call, request)));
+    }
 
     private void AddOpen<T>(string grpc, string? json, MessageParser<T> parser, Func<EtcdCall, T, ValueTask<Reply>> answer)
         where T : class, IMessage<T> =>
@@ -170,7 +176,7 @@ internal sealed class EtcdMethods
     private void Add(string grpc, string? json, EtcdMethod method)
     {
         (method.Name, method.Number) = (grpc[(grpc.LastIndexOf('.') + 1)..], _byGrpc.Count + 1);
-        _byGrpc.Add(grpc.Contains('.', StringComparison.Ordinal) ? grpc : $"etcdserverpb.{grpc}", method);
+        _byGrpc.Add(grpc.Contains('.', StringComparison.Ordinal) ? $"/{grpc}" : $"/etcdserverpb.{grpc}", method);
         if (json is not null)
         {
             _byJson.Add(json, method);

@@ -53,7 +53,7 @@ internal sealed class EtcdServer(Http.Api api)
             return;
         }
 
-        if (!_methods.Grpc.TryGetValue(path.TrimStart('/'), out var method))
+        if (!_methods.Grpc.TryGetValue(path, out var method))
         {
             var isKnown = path.StartsWith(GrpcRoot, StringComparison.Ordinal);
             call.Etcd = (EtcdMethod.Unknown, StatusCode.Unimplemented);
@@ -62,6 +62,7 @@ internal sealed class EtcdServer(Http.Api api)
         }
 
         var reply = await AnswerAsync(call, method, stream);
+        call.Etcd = (method, reply.Status.Code);
         if (reply.Message is { } message)
         {
             await stream.WriteAnswerAsync(message);
@@ -83,6 +84,7 @@ internal sealed class EtcdServer(Http.Api api)
         }
 
         var reply = await AnswerAsync(call, method, stream);
+        call.Etcd = (method, reply.Status.Code);
         if (reply.Message is { } message)
         {
             await stream.WriteAsync(message);
@@ -93,17 +95,20 @@ internal sealed class EtcdServer(Http.Api api)
         }
     }
 
-    private async ValueTask<Reply> AnswerAsync(Call call, EtcdMethod method, IEtcdStream stream)
+    private ValueTask<Reply> AnswerAsync(Call call, EtcdMethod method, IEtcdStream stream)
     {
         // Until it has its answer: a client that leaves counts as one that cancels.
         call.Etcd = (method, StatusCode.Canceled);
+        return method.IsStream ? ServeStreamAsync(call, method, stream) : ServeAsync(call, method, stream);
+    }
+
+    private async ValueTask<Reply> ServeStreamAsync(Call call, EtcdMethod method, IEtcdStream stream)
+    {
         var meters = api.Diagnosis.Metrics.Etcd;
         meters.Begin(method);
         try
         {
-            var reply = await ServeAsync(call, method, stream);
-            call.Etcd = (method, reply.Status.Code);
-            return reply;
+            return await ServeAsync(call, method, stream);
         }
         finally
         {

@@ -194,7 +194,7 @@ func (c *ClusterV3) Terminate(t testing.TB) {
 	}
 
 	c.mu.Unlock()
-	if t == nil || !keep(c.cluster) {
+	if t == nil || !keep(t, c.cluster) {
 		c.cluster.Terminate(t)
 	}
 }

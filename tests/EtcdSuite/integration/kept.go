@@ -28,8 +28,8 @@ func takeKept(t testing.TB, cfg *ClusterConfig) *cluster {
 }
 
 // keep empties a cluster for another test; false when none could use it.
-func keep(c *cluster) bool {
-	if !isPlain(&c.cfg) {
+func keep(t testing.TB, c *cluster) bool {
+	if !isPlain(&c.cfg) || strings.HasPrefix(t.Name(), "TestMember") {
 		return false
 	}
 

@@ -28,7 +28,18 @@ internal sealed class UnaryMethod<T>(MessageParser<T> parser, Func<EtcdCall, T, 
     where T : class, IMessage<T>
 {
     /// <inheritdoc/>
-    public override async ValueTask<Reply> AnswerAsync(EtcdCall call, IEtcdStream stream)
+    public override ValueTask<Reply> AnswerAsync(EtcdCall call, IEtcdStream stream) => stream.TryReadOnly(parser) switch
+    {
+        ({ } request, _) => AnswerAsync(call, request),
+        (_, { } fault) => new(fault),
+        _ => ReceiveAsync(call, stream),
+    };
+
+    private ValueTask<Reply> AnswerAsync(EtcdCall call, T request) => Action is null ? answer(call, request) : AuditAsync(call, request);
+
+    private ValueTask<Reply> AuditAsync(EtcdCall call, T request) => call.Audit.AnswerAsync(call, this, request, () => answer(call, request));
+
+    private async ValueTask<Reply> ReceiveAsync(EtcdCall call, IEtcdStream stream)
     {
         T? request;
         using (call.Deadline.EndWith(call.Aborted))
@@ -42,7 +53,7 @@ internal sealed class UnaryMethod<T>(MessageParser<T> parser, Func<EtcdCall, T, 
             await stream.EndReadingAsync(call.Deadline.Token);
         }
 
-        return Action is null ? await answer(call, request) : await call.Audit.AnswerAsync(call, this, request, () => answer(call, request));
+        return await AnswerAsync(call, request);
     }
 }
 

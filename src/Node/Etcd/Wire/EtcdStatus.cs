@@ -23,6 +23,12 @@ internal sealed record EtcdStatus(StatusCode Code, string Text)
     public static readonly EtcdStatus LeaseExists = new(StatusCode.FailedPrecondition, "etcdserver: lease already exists");
     public static readonly EtcdStatus TooLongLease = new(StatusCode.OutOfRange, "etcdserver: too large lease TTL");
     public static readonly EtcdStatus MemberNotFound = new(StatusCode.NotFound, "etcdserver: member not found");
+    public static readonly EtcdStatus BadMemberUrls = new(StatusCode.InvalidArgument, "etcdserver: given member URLs are invalid");
+    public static readonly EtcdStatus PeerUrlExists = new(StatusCode.FailedPrecondition, "etcdserver: Peer URLs already exists");
+    public static readonly EtcdStatus TooFewStarted = new(StatusCode.FailedPrecondition, "etcdserver: re-configuration failed due to not enough started members");
+    public static readonly EtcdStatus NotLearner = new(StatusCode.FailedPrecondition, "etcdserver: can only promote a learner member");
+    public static readonly EtcdStatus LearnerBehind = new(StatusCode.FailedPrecondition, "etcdserver: can only promote a learner member which is in sync with leader");
+    public static readonly EtcdStatus Unhealthy = new(StatusCode.Unavailable, "etcdserver: unhealthy cluster");
     public static readonly EtcdStatus RequestTooLarge = new(StatusCode.InvalidArgument, "etcdserver: request is too large");
     public static readonly EtcdStatus TooManyRequests = new(StatusCode.ResourceExhausted, "etcdserver: too many requests");
     public static readonly EtcdStatus UserEmpty = new(StatusCode.InvalidArgument, "etcdserver: user name is empty");

@@ -57,6 +57,25 @@ internal static class GrpcFrames
         }
     }
 
+    /// <inheritdoc cref="IEtcdStream.TryReadOnly"/>
+    public static (T? Message, EtcdStatus? Fault)? TryReadOnly<T>(PipeReader input, MessageParser<T> parser)
+        where T : class, IMessage<T>
+    {
+        if (!input.TryRead(out var read))
+        {
+            return null;
+        }
+
+        var length = read.Buffer.Length - PrefixLength;
+        if (read.IsCompleted && length is >= 0 and <= LongestMessage && ReadPrefix(read.Buffer) == (false, length))
+        {
+            return Take(input, read.Buffer, (int)length, parser);
+        }
+
+        input.AdvanceTo(read.Buffer.Start);
+        return null;
+    }
+
     /// <summary>Writes a message; it goes out with the next flush.</summary>
     /// <returns>Its length.</returns>
     public static int Write(IBufferWriter<byte> output, IMessage message)
@@ -65,8 +84,18 @@ internal static class GrpcFrames
         var prefix = output.GetSpan(PrefixLength);
         prefix[0] = 0;
         BinaryPrimitives.WriteInt32BigEndian(prefix[1..], length);
-        output.Advance(PrefixLength);
-        message.WriteTo(output);
+        if (prefix.Length - PrefixLength >= length)
+        {
+            // Each call to the server's writer takes a lock.
+            message.WriteTo(prefix.Slice(PrefixLength, length));
+            output.Advance(PrefixLength + length);
+        }
+        else
+        {
+            output.Advance(PrefixLength);
+            message.WriteTo(output);
+        }
+
         return length;
     }
 

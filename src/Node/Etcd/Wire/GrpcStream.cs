@@ -63,6 +63,10 @@ internal sealed class GrpcStream(HttpContext http, MessageRoom room) : IEtcdStre
             http.Request.BodyReader, parser, http.Request.Headers[MessageEncoding].ToString(), room, stop.CanBeCanceled ? stop : http.RequestAborted);
 
     /// <inheritdoc/>
+    public (T? Message, EtcdStatus? Fault)? TryReadOnly<T>(MessageParser<T> parser)
+        where T : class, IMessage<T> => GrpcFrames.TryReadOnly(http.Request.BodyReader, parser);
+
+    /// <inheritdoc/>
     public async ValueTask EndReadingAsync(CancellationToken stop)
     {
         var input = http.Request.BodyReader;

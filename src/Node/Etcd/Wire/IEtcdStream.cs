@@ -12,6 +12,11 @@ internal interface IEtcdStream
     ValueTask<(T? Message, EtcdStatus? Fault)> ReadAsync<T>(MessageParser<T> parser, CancellationToken stop = default)
         where T : class, IMessage<T>;
 
+    /// <summary>Reads the client's only message without a wait.</summary>
+    /// <returns>As <see cref="ReadAsync"/>; null, and nothing was read, unless the message and the end of the client's side are there.</returns>
+    (T? Message, EtcdStatus? Fault)? TryReadOnly<T>(MessageParser<T> parser)
+        where T : class, IMessage<T>;
+
     /// <summary>Waits until the client has ended its side. An answer before that would end the call in its middle.</summary>
     ValueTask EndReadingAsync(CancellationToken stop);
 

@@ -37,6 +37,10 @@ internal sealed class JsonStream(HttpContext http, bool isStream) : IEtcdStream
     }
 
     /// <inheritdoc/>
+    public (T? Message, EtcdStatus? Fault)? TryReadOnly<T>(MessageParser<T> parser)
+        where T : class, IMessage<T> => null;
+
+    /// <inheritdoc/>
     public ValueTask EndReadingAsync(CancellationToken stop) => default;
 
     /// <inheritdoc/>
@@ -48,7 +52,14 @@ internal sealed class JsonStream(HttpContext http, bool isStream) : IEtcdStream
         }
 
         var text = _formatter.Format(message);
-        http.Response.BodyWriter.Write(Encoding.UTF8.GetBytes(isStream ? $"{{\"result\":{text}}}\n" : text));
+        var bytes = Encoding.UTF8.GetBytes(isStream ? $"{{\"result\":{text}}}\n" : text);
+        if (!isStream)
+        {
+            // Without a length, the answer's end would take a second write to the socket.
+            http.Response.ContentLength = bytes.Length;
+        }
+
+        http.Response.BodyWriter.Write(bytes);
         _stall.Begin();
         await http.Response.BodyWriter.FlushAsync(http.RequestAborted);
         _stall.End();
