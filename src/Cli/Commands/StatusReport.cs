@@ -38,7 +38,7 @@ internal sealed record NodeView(string? Id, Uri Url, ClusterStatus? Status, stri
         }
         catch (RaftClusterException failed)
         {
-            return new NodeView(Id: null, endpoint, Status: null, failed.GetBaseException().Message)
+            return new NodeView(Id: null, endpoint, Status: null, RootCause.Of(failed))
             {
                 Denied = failed.Code is "unauthenticated" or "forbidden" ? failed : null,
             };

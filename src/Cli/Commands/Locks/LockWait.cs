@@ -64,7 +64,7 @@ internal static class LockWait
             }
             catch (RaftClusterException failed)
             {
-                return $"{node.Authority}: {failed.GetBaseException().Message}";
+                return $"{node.Authority}: {RootCause.Of(failed)}";
             }
         }));
         return answers.All(answer => answer is not null) ? string.Join("; ", answers) : null;

@@ -12,7 +12,7 @@ internal static class ShareCommand
         var with = new Option<string[]>("--with") { Description = "The sites to share it with; may be repeated.", HelpName = "site", Required = true, AllowMultipleArgumentsPerToken = true };
         var conflicts = new Option<ConflictRule?>("--conflicts")
         {
-            Description = "What becomes of writes that did not know of each other: newest (default), merge, record, prompt or home.",
+            Description = "The rule for writes that did not know of each other: newest (default), merge, record, prompt or home.",
             HelpName = "rule",
         };
         var homes = new Option<string[]>("--home")
@@ -62,7 +62,7 @@ internal static class ShareCommand
     {
         var name = Table();
         var home = new Argument<string>("home") { Description = "The site, or prefix=site for the rows whose keys begin so: eu/=us.", HelpName = "[prefix=]site" };
-        var force = new Option<bool>("--force") { Description = "Takes the rows from a site that is lost for good. What it still writes comes into conflict." };
+        var force = new Option<bool>("--force") { Description = "Takes the rows from a site that is lost for good. Its later writes become conflicts." };
         var command = new Command(
             "home",
             "Has another site write the rows of a shared table whose rows have one home each. Ask the site that writes them now.\n"

@@ -52,7 +52,7 @@ internal static class SiteCommand
     {
         var name = Site();
         var lost = new Option<bool>("--lost") { Description = "The site is lost for good: takes it out of all tables, and moves its homes here." };
-        var command = new Command("remove", "Ends the link to another cluster, on this side. What came from there stays.") { name, lost };
+        var command = new Command("remove", "Ends the link to another cluster, on this side. Rows that came from there stay.") { name, lost };
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
             var called = context.Parsed.GetRequiredValue(name);

@@ -52,7 +52,7 @@ internal static class TableCommand
         };
         var conflicts = new Option<ConflictRule?>("--conflicts")
         {
-            Description = "What becomes of writes that did not know of each other, in a table without a leader: newest, record or prompt.",
+            Description = "The rule for writes that did not know of each other, in a table without a leader: newest, record or prompt.",
             HelpName = "rule",
         };
         var definition = new Option<string?>("--definition")
