@@ -152,11 +152,16 @@ public sealed partial class RaftClusterClient : IDisposable
     /// <param name="options">How durable, behind which fences, and the content type of a new row; a condition needs a <see cref="Transaction()"/>.</param>
     /// <param name="cancellation">Gives up.</param>
     /// <exception cref="RaftClusterException">The value would be longer than the cluster allows: nothing changed.</exception>
-    public async Task<PutResult.Written> AppendAsync(
+    public async Task<PutResult> AppendAsync(
         string key, ReadOnlyMemory<byte> value, WriteOptions? options = null, CancellationToken cancellation = default)
     {
         var append = RowAddress.Kv(key).Append(value, options?.ContentType);
-        var result = await Transaction().Then(append).CommitAsync(options is null ? null : options with { ContentType = null }, cancellation);
+        var result = await Transaction().Then(append).CommitAsync(options, cancellation);
+        if (result.Accepted)
+        {
+            return new PutResult.Accepted();
+        }
+
         var version = result.Of(append).Version;
         return new PutResult.Written(result.Revision, version, Created: version == 1) { Replayed = result.Replayed };
     }

@@ -240,6 +240,16 @@ public sealed class RowCommandTests : IAsyncLifetime
         Assert.Equal((txn, "k1", "application/json"), (Encoding.UTF8.GetString(asked.Body), asked.Headers["Idempotency-Key"], asked.Headers["Content-Type"]));
     }
 
+    [Theory, InlineData("append"), InlineData("add")]
+    public async Task Operation_that_only_the_leader_has_is_reported_as_accepted(string command)
+    {
+        _ = _node.On("POST", "/v1/txn", 202, """{"accepted":true,"index":9,"term":2}""");
+        var prompt = Prompt();
+
+        Assert.Equal(ExitCodes.Ok, await prompt.RunAsync(command, "a", "1", "--durability", "leader"));
+        Assert.Equal("accepted by the leader, not replicated yet", prompt.Out.Trim());
+    }
+
     [Fact]
     public async Task Append_sends_one_operation_and_prints_the_version()
     {

@@ -37,7 +37,13 @@ internal static class AddCommand
             var name = context.Parsed.GetRequiredValue(key);
             var row = context.Parsed.GetValue(table) is { } other ? RowAddress.In(other, name) : RowAddress.Kv(name);
             var adding = row.Add(context.Parsed.GetRequiredValue(by), context.Parsed.GetValue(column));
-            var result = await client.Transaction().Then(adding).CommitAsync(write.From(context), context.Cancellation);
+            var options = write.From(context);
+            var result = await client.Transaction().Then(adding).CommitAsync(options, context.Cancellation);
+            if (result.Accepted)
+            {
+                return await WriteReport.PutAsync(context, name, options, new PutResult.Accepted());
+            }
+
             var sum = result.Of(adding);
             context.Outcome = Outcome.Applied;
             if (context.Json)

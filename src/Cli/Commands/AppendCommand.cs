@@ -1,6 +1,4 @@
 using System.CommandLine;
-using System.Text.Json;
-using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
@@ -17,13 +15,9 @@ internal static class AppendCommand
         {
             var name = context.Parsed.GetRequiredValue(key);
             var (bytes, type) = await InputValue.ReadAsync(terminal, context.Parsed.GetValue(text) ?? "-", context.Cancellation);
-            var done = await client.AppendAsync(name, bytes, write.From(context) with { ContentType = type }, context.Cancellation);
-            context.Outcome = Outcome.Applied;
-            var line = new PutLine(name, done.Created ? "created" : "appended", done.Revision, done.Version, Replayed: done.Replayed ? true : null);
-            await (context.Json
-                ? terminal.Out.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Readable.PutLine))
-                : WriteReport.SayAsync(context, $"{line.Result}, revision {done.Revision}, version {done.Version}", done.Replayed));
-            return ExitCodes.Ok;
+            var options = write.From(context) with { ContentType = type };
+            var result = await client.AppendAsync(name, bytes, options, context.Cancellation);
+            return await WriteReport.PutAsync(context, name, options, result, changed: "appended");
         }));
         return command;
     }

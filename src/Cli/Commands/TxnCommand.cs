@@ -31,7 +31,7 @@ internal static class TxnCommand
             var result = await client.CommitAsync(json, write.From(context), context.Cancellation);
             context.Outcome = Outcome.Applied;
             await terminal.Out.WriteLineAsync(Encoding.UTF8.GetString(result.Json.Span));
-            return result.Succeeded ? ExitCodes.Ok : ExitCodes.PreconditionFailed;
+            return result.Succeeded || result.Accepted ? ExitCodes.Ok : ExitCodes.PreconditionFailed;
         }));
         return command;
     }

@@ -7,14 +7,14 @@ namespace RaftCluster.Cli;
 /// <summary>What a write did, said to people and to programs; a replay of an earlier attempt is said to be one.</summary>
 internal static class WriteReport
 {
-    internal static async Task<int> PutAsync(CommandContext context, string key, WriteOptions options, PutResult result)
+    internal static async Task<int> PutAsync(CommandContext context, string key, WriteOptions options, PutResult result, string changed = "replaced")
     {
         bool? replayed = result.Replayed ? true : null;
         context.Outcome = result is PutResult.Written or PutResult.Accepted ? Outcome.Applied : Outcome.NotApplied;
         var line = result switch
         {
             PutResult.Written { Created: var created } written =>
-                new PutLine(key, created ? "created" : "replaced", written.Revision, written.Version, Replayed: replayed, Copies: written.Copies?.ToString(), Context: written.Context),
+                new PutLine(key, created ? "created" : changed, written.Revision, written.Version, Replayed: replayed, Copies: written.Copies?.ToString(), Context: written.Context),
             PutResult.Accepted => new PutLine(key, "accepted", Replayed: replayed),
             PutResult.Refused { CurrentRevision: var current } => new PutLine(key, "refused", CurrentRevision: current, Replayed: replayed),
             PutResult.NotFound => new PutLine(key, "not-found", Replayed: replayed),

@@ -92,7 +92,7 @@ public sealed class Transaction
 
         var body = Requests.Body(answer, ClientJson.Default.TransactionBody, Outcome.Applied);
         var done = body.Succeeded ? then : otherwise;
-        return new TransactionResult(answer.Body, body, done) { Replayed = answer.Headers.Replayed };
+        return new TransactionResult(answer.Body, body, done) { Replayed = answer.Headers.Replayed, Accepted = answer.Status is HttpStatusCode.Accepted };
     }
 
     private byte[] Json()

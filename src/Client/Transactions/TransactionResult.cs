@@ -23,6 +23,12 @@ public sealed class TransactionResult
     /// <summary>Whether this is the kept answer of an earlier attempt with the same idempotency key.</summary>
     public bool Replayed { get; init; }
 
+    /// <summary>
+    /// Whether only the leader has it so far (<see cref="Durability.Leader"/>). It is not decided then: it has no results, and
+    /// <see cref="Succeeded"/> says nothing.
+    /// </summary>
+    public bool Accepted { get; init; }
+
     /// <summary>The whole answer, as the node wrote it.</summary>
     public ReadOnlyMemory<byte> Json { get; }
 
@@ -39,8 +45,9 @@ public sealed class TransactionResult
             }
         }
 
-        throw new InvalidOperationException(
-            $"The operation was not done: the transaction's conditions {(Succeeded ? "held" : "did not hold")}, and it is not among what is done then.");
+        throw new InvalidOperationException(Accepted
+            ? "The leader accepted the transaction and has not decided it yet: with Durability.Leader there are no results."
+            : $"The operation was not done: the transaction's conditions {(Succeeded ? "held" : "did not hold")}, and it is not among what is done then.");
     }
 }
 
