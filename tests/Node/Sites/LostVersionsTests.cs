@@ -14,7 +14,8 @@ public sealed class LostVersionsTests
     [Fact]
     public async Task The_oldest_go_when_a_table_has_too_many_and_all_when_their_time_is_over()
     {
-        await using var node = await TestNode.LeaderAsync(options => options with { Site = "eu" });
+        await using var node = await TestNode.LeaderAsync();
+        await node.WriteAsync("PUT", "/v1/sites/eu", """{"own":true}""");
         await node.SendAsync("PUT", "/v1/tables/lost", """{"sites":["eu","us"]}""");
         await node.SendAsync("PUT", "/v1/tables/open", """{"sites":["eu","us"],"conflicts":"record"}""");
         foreach (var table in (string[])["lost", "open"])

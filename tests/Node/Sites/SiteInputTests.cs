@@ -79,7 +79,7 @@ public sealed class SiteInputTests
     {
         await using var eu = await StartAsync("eu");
         await eu.WriteAsync("PUT", Path, """{"sites":["eu","us"],"conflicts":"merge"}""");
-        await eu.SetAsync("1?wait=60s", $$"""{"{{new string('n', 70_000)}}":0,{{string.Join(',', Enumerable.Range(0, 66_000).Select(name => $"\"{name}\":0"))}}}""");
+        await eu.SetAsync("1", $$"""{"{{new string('n', 70_000)}}":0,{{string.Join(',', Enumerable.Range(0, 66_000).Select(name => $"\"{name}\":0"))}}}""");
         Assert.Equal(66_001, (await eu.GetAsync($"{Path}/rows/1?conflicts=true")).Json.GetProperty("versions")[0].GetProperty("value").GetPropertyCount());
     }
 

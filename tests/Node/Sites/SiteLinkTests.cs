@@ -18,13 +18,13 @@ public sealed class SiteLinkTests
         for (var part = 0; part < 6; part++)
         {
             var puts = Enumerable.Range(part * 1000, 1000).Select(key => $$$"""{"op":"put","table":"t","key":"{{{key}}}{{{new string('k', 900)}}}","value":{}}""");
-            await eu.WriteAsync("POST", "/v1/txn?wait=60s", $$"""{"then":[{{string.Join(',', puts)}}]}""");
+            await eu.WriteAsync("POST", "/v1/txn", $$"""{"then":[{{string.Join(',', puts)}}]}""");
         }
 
         await UntilAsync(() => Task.FromResult(us.RowsOf().Count == 6000));
         Assert.Equal(Enumerable.Repeat(1000, 6), us.RowsOf().CountBy(row => row.Revision).Select(count => count.Value));
 
-        await eu.WriteAsync("DELETE", $"{Table}/rows?all=true&wait=60s");
+        await eu.WriteAsync("DELETE", $"{Table}/rows?all=true");
         await UntilAsync(() => Task.FromResult(us.RowsOf().Count == 0));
         Assert.Single(us.RowsOf(SystemTables.Versions).DistinctBy(row => row.Revision));
         Assert.Empty(us.RowsOf(SystemTables.Staged));

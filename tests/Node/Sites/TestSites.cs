@@ -19,6 +19,9 @@ internal static class TestSites
     {
         var site = await TestNode.LeaderAsync(options => (change?.Invoke(options) ?? options) with { Site = name });
         site.Consensus.EntryTime = () => Interlocked.Add(ref _time, 10);
+        // The request has the site name itself at once.
+        await site.GetAsync("/v1/sites");
+        await UntilAsync(() => Task.FromResult(site.RowsOf(SystemTables.Sites).Count > 0));
         return site;
     }
 
@@ -43,7 +46,7 @@ internal static class TestSites
 
     public static async Task WriteAsync(this TestNode site, string verb, string target, string? body = null, params string[] headers)
     {
-        var answer = await site.SendAsync(verb, target, body, headers);
+        var answer = await site.SendAsync(verb, target, body, [.. headers, "Raft-Wait: 60s"]);
         Assert.True(answer.Status is 200 or 201, answer.Text);
     }
 
@@ -81,7 +84,7 @@ internal static class TestSites
     {
         foreach (var other in sites)
         {
-            var name = (await other.GetAsync("/v1/sites?wait=30s")).Json.GetProperty("name").GetString();
+            var name = (await other.GetAsync("/v1/sites")).Json.GetProperty("name").GetString();
             foreach (var site in sites.Where(site => site != other))
             {
                 await site.WriteAsync("PUT", $"/v1/sites/{name}", UrlsOf(isCut ? site : other));
