@@ -72,10 +72,21 @@ internal sealed class Site(string name, ChaosRun run, RunOptions options) : IAsy
     /// <summary>Takes a backup, as soon as a node gives one.</summary>
     public async Task SaveAsync()
     {
-        SiteAnswer last = null!;
-        await File.WriteAllBytesAsync(
-            Backup,
-            await Until.IsAsync(_bound, async () => (last = await SendAsync("GET", "/v1/snapshot")).Fate == Fate.Done) ? last.Http!.Body : throw new HarnessException($"{name} gives no backup"));
+        // A backup of a busy node takes longer than the clients wait.
+        using var http = new HttpClient { Timeout = _bound };
+        await File.WriteAllBytesAsync(Backup, await Until.HasAsync(_bound, AskAsync, CancellationToken.None) ?? throw new HarnessException($"{name} gives no backup"));
+
+        async Task<byte[]?> AskAsync()
+        {
+            try
+            {
+                return await http.GetByteArrayAsync(new Uri(Nodes[Random.Shared.Next(Nodes.Count)].Http, "/v1/snapshot"));
+            }
+            catch (Exception broken) when (broken is HttpRequestException or IOException or OperationCanceledException)
+            {
+                return null;
+            }
+        }
     }
 
     /// <summary>Kills all its nodes for good.</summary>
