@@ -1,3 +1,4 @@
+using RaftCluster.Chaos.Cluster;
 using RaftCluster.Chaos.History;
 using RaftCluster.Chaos.Workloads;
 
@@ -83,4 +84,30 @@ internal sealed class DeletingClient(ClientWorld world, Random chance, int numbe
             _living.Enqueue((await PutAsync($"deleted-{number}-{++_made}")).Key, Now + Chance.Next(LongestLife));
         }
     }
+}
+
+/// <summary>A fault's own client, which asks one node at the moment that matters. The others may all be waiting then.</summary>
+internal sealed class Witness : CopyClient
+{
+    private readonly string _row;
+
+    /// <summary>Makes one with a row of its own.</summary>
+    public Witness(ClientWorld world, string workload, NodeProcess node)
+        : base(world, new Random(1), workload) => (Only, _row) = (world.Nodes.ToList().IndexOf(node), $"{workload}-witness-{Process}");
+
+    /// <summary>Writes its row.</summary>
+    public Task WriteAsync(string quorum) => PutAsync(_row, quorum);
+
+    /// <summary>Reads its row.</summary>
+    public Task ReadAsync(string quorum) => GetAsync(_row, quorum);
+
+    /// <summary>Deletes its row.</summary>
+    /// <returns>Whether that was acknowledged.</returns>
+    public async Task<bool> DeleteAsync() => (await DeleteAsync(_row)).Outcome == Outcome.Ok;
+
+    /// <inheritdoc/>
+    protected override int MostRest => 1;
+
+    /// <inheritdoc/>
+    protected override Task StepAsync(CancellationToken stop) => PutAsync(_row);
 }

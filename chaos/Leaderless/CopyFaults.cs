@@ -1,6 +1,7 @@
 using RaftCluster.Chaos.Checks;
 using RaftCluster.Chaos.Cluster;
 using RaftCluster.Chaos.Faults;
+using RaftCluster.Chaos.History;
 using RaftCluster.Chaos.Network;
 
 namespace RaftCluster.Chaos.Leaderless;
@@ -31,6 +32,9 @@ internal sealed class LostDiskFault(string name, string what, bool isWhole) : Fa
         }
 
         report.Meets(node.Id);
+        using var reader = new Witness(context.World, Workload.AllOne, node);
+        using var writer = new Witness(context.World, Workload.Recorded, node);
+        await Task.WhenAll(reader.WriteAsync("w=all"), writer.WriteAsync("w=majority"));
         node.Kill();
         await node.GoneAsync();
         Directory.Delete(isWhole ? context.Group.DataOf(node) : copy, recursive: true);
@@ -40,7 +44,8 @@ internal sealed class LostDiskFault(string name, string what, bool isWhole) : Fa
         try
         {
             await Restart.RunAsync(context, [node], chance, report);
-            await context.HoldAsync(hold);
+            // The empty copy must neither deny the one row, nor claim to have seen the other's version.
+            await Task.WhenAll(reader.ReadAsync("r=1"), writer.WriteAsync(CopyClient.ToOne), context.HoldAsync(hold));
         }
         finally
         {
@@ -67,8 +72,8 @@ internal sealed class LostDiskFault(string name, string what, bool isWhole) : Fa
 /// <summary>The frames that are under way between all nodes arrive only when the rows in them are deleted, and their tombstones forgotten.</summary>
 internal sealed class LateCopyFault(string name, string what) : Fault(name, what)
 {
-    /// <summary>A row's life and three sweeps, after the nodes have given up the old connections.</summary>
-    private static readonly TimeSpan _forgotten = TimeSpan.FromSeconds(16);
+    /// <summary>Some sweeps.</summary>
+    private static readonly TimeSpan _forgotten = TimeSpan.FromSeconds(12);
 
     /// <inheritdoc/>
     public override bool TakesLong => true;
@@ -82,12 +87,26 @@ internal sealed class LateCopyFault(string name, string what) : Fault(name, what
     /// <inheritdoc/>
     public override async Task RunAsync(FaultContext context, Random chance, TimeSpan hold, FaultReport report)
     {
+        if (!context.Journal.Records.Any(record => record is Operation { IsLeaderless: true }))
+        {
+            report.Skip("nobody uses a table without a leader");
+            return;
+        }
+
+        // They write without a rest, so that the frames which are held have their rows.
+        var writers = context.Nodes.Concat(context.Nodes).Select(node => new Witness(context.World, Workload.Deleted, node)).ToList();
+        using var end = new CancellationTokenSource(TimeSpan.FromSeconds(1));
+        var writing = Task.WhenAll(writers.Select(writer => writer.RunAsync(end.Token)));
+        await context.HoldAsync(TimeSpan.FromSeconds(0.5));
         var held = context.Network.Ways((_, _) => true).SelectMany(way => ((DoorNetwork)context.Network).Hold(way.From, way.To)).ToList();
+        await writing;
+        await Task.WhenAll(writers.Select(writer => Until.IsAsync(_forgotten, writer.DeleteAsync)));
+        writers.ForEach(writer => writer.Dispose());
         await context.HoldAsync(_forgotten);
         held.ForEach(passage => passage.LetGo());
         if (held.Sum(passage => passage.HeldBytes) is > 0 and var bytes)
         {
-            report.TookEffect($"{bytes} bytes on {held.Count} connections were held for {_forgotten.TotalSeconds} s");
+            report.TookEffect($"{bytes} bytes on {held.Count} connections were held for over {_forgotten.TotalSeconds} s");
         }
     }
 }

@@ -40,7 +40,7 @@ internal static class MutantSuite
         new("hints-count-as-disks", "kill-majority,halves", "without a leader, copies that did not answer count as disks"),
         new("origin-outlives-store", "lose-copy", "a copy that lost its disk stamps with the id of that disk"),
         new("accept-frame-from-the-past", "late-copy", "a copy takes a record that is older than a forgotten tombstone"),
-        new("forget-deletes-while-away", "snapshot,kill-follower", "tombstones are forgotten while a member is away"),
+        new("forget-deletes-while-away", "snapshot", "tombstones are forgotten while a member is away"),
     ];
 
     /// <summary>Makes the command.</summary>

@@ -54,6 +54,9 @@ internal abstract class Client : IDisposable
     /// <summary>Its session, when it has one.</summary>
     protected int? Session { get; init; }
 
+    /// <summary>The number of the one node that it asks; null for any.</summary>
+    protected int? Only { get; init; }
+
     /// <summary>The most that it rests between two operations, in milliseconds.</summary>
     protected virtual int MostRest => 40;
 
@@ -109,7 +112,7 @@ internal abstract class Client : IDisposable
         Operation asked, string method, string target, string? body, Func<HttpAnswer, Operation, Operation?> read,
         params IEnumerable<(string Name, string Value)> headers)
     {
-        var at = Chance.Next(_connections.Length);
+        var at = Only ?? Chance.Next(_connections.Length);
         asked = asked with { Process = Process, Node = _world.Nodes[at].Id, Begin = Now };
         var (answer, done) = await SendAsync(_connections[at], asked, method, target, body, read, [.. WaitOf(target), .. headers]);
         _world.Journal.Add(done);
