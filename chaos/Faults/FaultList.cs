@@ -42,6 +42,7 @@ internal static class FaultList
         new BitRotFault("bit-rot", "bits of a stopped node's log and rows turn"),
         new LostDiskFault("lose-disk", "a node comes back with an empty data folder", isWhole: true),
         new LostDiskFault("lose-copy", "a node comes back without its copy of the tables without a leader, and is cut off at first", isWhole: false),
+        new StaleCopyFault("stale-copy", "a node misses writes without a leader, and is cut off at first when it comes back"),
         new LateCopyFault("late-copy", "frames between copies arrive when their rows are deleted and forgotten"),
         new ClockFault("clock", "a node's wall clock jumps by up to 12 s, and back"),
         new ClockFault("clock-leader", "the leader's wall clock is days off, ahead or behind, and right again", ofLeader: true),

@@ -89,25 +89,26 @@ internal sealed class DeletingClient(ClientWorld world, Random chance, int numbe
 /// <summary>A fault's own client, which asks one node at the moment that matters. The others may all be waiting then.</summary>
 internal sealed class Witness : CopyClient
 {
-    private readonly string _row;
-
     /// <summary>Makes one with a row of its own.</summary>
     public Witness(ClientWorld world, string workload, NodeProcess node)
-        : base(world, new Random(1), workload) => (Only, _row) = (world.Nodes.ToList().IndexOf(node), $"{workload}-witness-{Process}");
+        : base(world, new Random(1), workload) => (Only, Row) = (world.Nodes.ToList().IndexOf(node), $"{workload}-witness-{Process}");
+
+    /// <summary>Its row.</summary>
+    public string Row { get; init; }
 
     /// <summary>Writes its row.</summary>
-    public Task WriteAsync(string quorum) => PutAsync(_row, quorum);
+    public Task WriteAsync(string quorum) => PutAsync(Row, quorum);
 
     /// <summary>Reads its row.</summary>
-    public Task ReadAsync(string quorum) => GetAsync(_row, quorum);
+    public Task ReadAsync(string quorum) => GetAsync(Row, quorum);
 
     /// <summary>Deletes its row.</summary>
     /// <returns>Whether that was acknowledged.</returns>
-    public async Task<bool> DeleteAsync() => (await DeleteAsync(_row)).Outcome == Outcome.Ok;
+    public async Task<bool> DeleteAsync() => (await DeleteAsync(Row)).Outcome == Outcome.Ok;
 
     /// <inheritdoc/>
     protected override int MostRest => 1;
 
     /// <inheritdoc/>
-    protected override Task StepAsync(CancellationToken stop) => PutAsync(_row);
+    protected override Task StepAsync(CancellationToken stop) => PutAsync(Row);
 }

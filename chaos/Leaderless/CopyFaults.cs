@@ -44,6 +44,9 @@ internal sealed class LostDiskFault(string name, string what, bool isWhole) : Fa
         try
         {
             await Restart.RunAsync(context, [node], chance, report);
+            // These find their connections closed.
+            await Task.WhenAll(reader.ReadAsync("r=1"), writer.ReadAsync("r=1"));
+
             // The empty copy must neither deny the one row, nor claim to have seen the other's version.
             await Task.WhenAll(reader.ReadAsync("r=1"), writer.WriteAsync(CopyClient.ToOne), context.HoldAsync(hold));
         }
@@ -107,6 +110,47 @@ internal sealed class LateCopyFault(string name, string what) : Fault(name, what
         if (held.Sum(passage => passage.HeldBytes) is > 0 and var bytes)
         {
             report.TookEffect($"{bytes} bytes on {held.Count} connections were held for over {_forgotten.TotalSeconds} s");
+        }
+    }
+}
+
+/// <summary>A node misses a write to all copies while it is down. It comes back cut off, and is asked for that row.</summary>
+internal sealed class StaleCopyFault(string name, string what) : Fault(name, what)
+{
+    private static readonly Weather _cut = new(Cut: true);
+
+    /// <inheritdoc/>
+    public override int LeastNodes => 3;
+
+    /// <inheritdoc/>
+    public override async Task RunAsync(FaultContext context, Random chance, TimeSpan hold, FaultReport report)
+    {
+        var nodes = context.Free().OrderBy(_ => chance.Next()).ToList();
+        using var claim = nodes.Count < 2 ? null : context.Claim(nodes[0]);
+        if (claim is null || !context.Journal.Records.Any(record => record is Operation { IsLeaderless: true }))
+        {
+            report.Skip("too few nodes are free, or nobody uses a table without a leader");
+            return;
+        }
+
+        var node = nodes[0];
+        report.Meets(node.Id);
+        node.Kill();
+        await node.GoneAsync();
+        using var writer = new Witness(context.World, Workload.AllOne, nodes[1]);
+        using var reader = new Witness(context.World, Workload.AllOne, node) { Row = writer.Row };
+        await writer.WriteAsync("w=all");
+        report.TookEffect($"{node.Id} missed a write");
+        var ways = context.Network.Ways((from, to) => from == node.Id || to == node.Id);
+        await context.Network.AddAsync(ways, _cut);
+        try
+        {
+            await Restart.RunAsync(context, [node], chance, report);
+            await Task.WhenAll(reader.ReadAsync("r=1"), context.HoldAsync(hold));
+        }
+        finally
+        {
+            await context.Network.RemoveAsync(ways, _cut);
         }
     }
 }

@@ -37,7 +37,7 @@ internal static class MutantSuite
         new("stamp-without-asking", "clock", "without a leader, writes take the node's own time, whatever the copies have"),
         new("read-without-write-back", "delay,loss", "without a leader, reads leave copies unequal"),
         new("incomplete-copy-answers", "lose-copy", "a copy without a leader answers before the others have filled it"),
-        new("hints-count-as-disks", "kill-majority,halves", "without a leader, copies that did not answer count as disks"),
+        new("hints-count-as-disks", "stale-copy", "without a leader, copies that did not answer count as disks"),
         new("origin-outlives-store", "lose-copy", "a copy that lost its disk stamps with the id of that disk"),
         new("accept-frame-from-the-past", "late-copy", "a copy takes a record that is older than a forgotten tombstone"),
         new("forget-deletes-while-away", "snapshot", "tombstones are forgotten while a member is away"),

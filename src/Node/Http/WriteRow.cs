@@ -63,12 +63,13 @@ internal static class WriteRow
         var problem = TablePath.ReadForWriting(call, out var table);
         byte[] key = [];
         problem ??= Routes.ReadKey(call, out key) ?? call.Query.RefuseRest();
-        return problem is not null
-            ? call.RefuseAsync(problem)
-            : Writes.AnswerAsync(
-                call,
-                new RowWrite(EntryCodec.EncodeTransaction(new Command.Delete(table, key, call.Terms.When))),
-                body: default);
+        if (problem is not null)
+        {
+            return call.RefuseAsync(problem);
+        }
+
+        var delete = new RowWrite(EntryCodec.EncodeTransaction(new Command.Delete(table, key, call.Terms.When)));
+        return Writes.AnswerAsync(call, table == TableNames.KeyValue ? delete : new TableRowDelete(table, delete), body: default);
     }
 
     private static async ValueTask PutValueAsync(Call call, string table, byte[] key, LeaseTerm lease)
