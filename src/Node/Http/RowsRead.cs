@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Http;
 internal abstract class RowsRead : RowsQuery
 {
     /// <summary>The request's body, for a request that must go on to the leader.</summary>
-    public ReadOnlyMemory<byte> Body { get; init; }
+    public virtual ReadOnlyMemory<byte> Body => default;
 
     /// <summary>Shows the rows of a view that was taken after the gate opened, and disposes it.</summary>
     public abstract ValueTask ShowAsync(Call call, IRowReader view);

@@ -8,8 +8,11 @@ namespace RaftCluster.Node.Http.Transactions;
 /// A transaction that only reads: answered from one view of the rows, as a <c>GET</c> is, with what it would answer if it went through the
 /// log. There it would hold up all writes on every node.
 /// </summary>
-internal sealed class TransactionRead(TransactionInput input) : RowsRead
+internal sealed class TransactionRead(TransactionInput input, ReadOnlyMemory<byte> sent) : RowsRead
 {
+    /// <inheritdoc/>
+    public override ReadOnlyMemory<byte> Body => sent;
+
     /// <summary>Answers the request.</summary>
     /// <param name="call">The request.</param>
     /// <param name="input">What it asks for.</param>
@@ -19,7 +22,7 @@ internal sealed class TransactionRead(TransactionInput input) : RowsRead
         call.OnlyReads = true;
         // Transactions have always shown the newest rows, and no terms were asked for that.
         call.Terms.ReadNewest();
-        return Reads.AnswerAsync(call, new TransactionRead(input) { Body = body });
+        return Reads.AnswerAsync(call, new TransactionRead(input, body));
     }
 
     /// <inheritdoc/>
