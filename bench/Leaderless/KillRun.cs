@@ -25,8 +25,9 @@ internal sealed class KillRun(IFailoverServers servers, Work work, TimeSpan wind
         Console.WriteLine("killed     requests  failed  slowest before  slowest after");
         for (var kill = 0; kill < kills; kill++)
         {
-            var victim = kill % servers.Nodes.Count;
-            var role = await servers.LeaderAsync(stop) == victim ? "leader" : "follower";
+            var leader = await servers.LeaderAsync(stop);
+            var victim = (leader + kill) % servers.Nodes.Count;
+            var role = leader == victim ? "leader" : "follower";
             var (before, after) = await KillAsync(victim, warmUp, stop);
             var bad = before.Concat(after).Count(request => !request.IsGood);
             failed += bad;
