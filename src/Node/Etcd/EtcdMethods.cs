@@ -26,7 +26,7 @@ internal sealed class EtcdMethods
         _leader = new LeaderCalls(api);
         var rows = new KeyValueService(api, headers, proposals);
         AddRows(rows);
-        Add("Watch/Watch", "watch", new StreamMethod((call, stream) => new WatchStream(api, headers, call, stream).RunAsync()));
+        Add("Watch/Watch", "watch", new StreamMethod((call, stream) => new WatchStream(api, headers, proposals, call, stream).RunAsync()));
         var leases = new LeaseService(api, headers, proposals, _leader, rows);
         AddLeases(leases);
         var claims = new Claims(api, rows, leases, _leader);

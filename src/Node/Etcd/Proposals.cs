@@ -13,6 +13,30 @@ internal sealed class Proposals(Http.Api api)
 {
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(20);
 
+    /// <summary>A node that is cut off answers from its own copy after this time.</summary>
+    private static readonly TimeSpan _catchUp = TimeSpan.FromSeconds(1);
+
+    /// <summary>The newest revision that this node acknowledged to a writer.</summary>
+    private long _acknowledged;
+
+    /// <summary>
+    /// Waits until this node has the writes that it acknowledged. A follower answers before it applies, which etcd does not, so etcd's
+    /// clients expect their write in the next local read, and not in the next watch.
+    /// </summary>
+    public async ValueTask CatchUpAsync()
+    {
+        var acknowledged = Volatile.Read(ref _acknowledged);
+        if (api.Store.Applied.Revision >= acknowledged)
+        {
+            return;
+        }
+
+        // A read index brings the commit sooner than the next heartbeat does.
+        using var deadline = Deadline.Start(_catchUp, api.Time);
+        _ = await api.Gate.ConfirmAsync(deadline.Token);
+        _ = Interlocked.CompareExchange(ref _acknowledged, 0, acknowledged);
+    }
+
     /// <summary>
     /// Lets a new cluster begin at revision 1 when somebody asks where it is, as etcd does: to its clients 0 means no revision, and they
     /// would miss what comes first.
@@ -76,6 +100,7 @@ internal sealed class Proposals(Http.Api api)
             switch (proposal)
             {
                 case Proposal.Done done:
+                    Acknowledge(done.Outcome.Revision);
                     return RefusalOf(done.Outcome) is { } refusal ? (null, refusal) : (done.Outcome, null);
                 case Proposal.NotLeader when !deadline.IsOver:
                     // Nothing was done: whoever leads next gets it.
@@ -90,6 +115,14 @@ internal sealed class Proposals(Http.Api api)
                 default:
                     return (null, EtcdStatus.TimedOut);
             }
+        }
+    }
+
+    private void Acknowledge(long revision)
+    {
+        for (var known = Volatile.Read(ref _acknowledged); known < revision;)
+        {
+            known = Interlocked.CompareExchange(ref _acknowledged, revision, known);
         }
     }
 

@@ -56,6 +56,8 @@ type ClusterConfig struct {
 }
 
 type cluster struct {
+	isPartitioned bool
+
 	Members []*member
 
 	cfg ClusterConfig
@@ -78,6 +80,7 @@ func NewClusterByConfig(t testing.TB, cfg *ClusterConfig) *cluster {
 
 // Launch starts the nodes and waits until each of them answers.
 func (c *cluster) Launch(t testing.TB) {
+	c.isPartitioned = isOfPartitions(t)
 	errs := make([]error, len(c.Members))
 	c.each(func(m *member) {
 		if errs[m.index] = m.start(); errs[m.index] == nil {

@@ -18,7 +18,7 @@ func takeKept(t testing.TB, cfg *ClusterConfig) *cluster {
 
 	skipException(t)
 	all := kept[cfg.Size]
-	if len(all) == 0 || findNote(t, "alone") != "" || os.Getenv("ETCD_SUITE_ALONE") != "" {
+	if len(all) == 0 || isOfPartitions(t) || findNote(t, "alone") != "" || os.Getenv("ETCD_SUITE_ALONE") != "" {
 		return nil
 	}
 
@@ -29,7 +29,7 @@ func takeKept(t testing.TB, cfg *ClusterConfig) *cluster {
 
 // keep empties a cluster for another test; false when none could use it.
 func keep(t testing.TB, c *cluster) bool {
-	if !isPlain(&c.cfg) || strings.HasPrefix(t.Name(), "TestMember") {
+	if !isPlain(&c.cfg) || c.isPartitioned || strings.HasPrefix(t.Name(), "TestMember") {
 		return false
 	}
 
@@ -57,13 +57,22 @@ func keep(t testing.TB, c *cluster) bool {
 		return false
 	}
 
+	// The next test must not see these deletes arrive on a follower.
+	for _, m := range c.Members {
+		if m.awaitReady() != nil {
+			return false
+		}
+	}
+
 	kept[c.cfg.Size] = append(kept[c.cfg.Size], c)
 	return true
 }
 
 func isPlain(cfg *ClusterConfig) bool {
-	return cfg.ClientTLS == nil && cfg.PeerTLS == nil && !cfg.UseIP
+	return cfg.ClientTLS == nil && cfg.PeerTLS == nil && !cfg.UseIP && cfg.WatchProgressNotifyInterval == 0
 }
+
+func isOfPartitions(t testing.TB) bool { return strings.Contains(t.Name(), "Partition") }
 
 func skipException(t testing.TB) {
 	if reason := findNote(t, "never"); reason != "" && os.Getenv("ETCD_SUITE_ALL") == "" {

@@ -99,6 +99,11 @@ func (m *member) start() error {
 		"--members", strings.Join(members, ","), "--cluster-id", fmt.Sprintf("%016x", m.cluster.id), "--exit-with-parent", "--log-level", "warning",
 		"--election-timeout", m.ElectionTimeout().String(), "--feed-progress", m.cluster.progress().String(),
 	}
+	if m.cluster.isPartitioned {
+		// Raising the state version would give all nodes the leader's list of members, and so the leader's relays.
+		arguments = append(arguments, "--state-version", "3")
+	}
+
 	if tls := m.cluster.cfg.ClientTLS; tls != nil {
 		arguments = append(arguments, "--tls-cert", tls.CertFile, "--tls-key", tls.KeyFile, "--tls-ca", tls.TrustedCAFile)
 	}

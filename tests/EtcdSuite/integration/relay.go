@@ -26,7 +26,10 @@ type relay struct {
 func newRelay(to int) *relay {
 	r := &relay{port: freePort(), to: to, open: map[net.Conn]bool{}}
 	r.changed = sync.NewCond(&r.mu)
-	_ = r.listen()
+	if err := r.listen(); err != nil {
+		panic(err)
+	}
+
 	return r
 }
 
@@ -176,6 +179,16 @@ func releasePorts(ports []int) {
 	}
 }
 
+// isFree connects instead of listening: a node that is being started would inherit the listener, and hold the port for a moment.
+func isFree(port int) bool {
+	probe, err := net.DialTimeout("tcp", "127.0.0.1:"+strconv.Itoa(port), 5*time.Second)
+	if err == nil {
+		probe.Close()
+	}
+
+	return err != nil
+}
+
 // freePort returns a port that no other process of this run takes: it leaves a file with the port's number.
 func freePort() int {
 	portGate.Lock()
@@ -195,8 +208,7 @@ func freePort() int {
 		}
 
 		mark.Close()
-		if probe, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(port)); err == nil {
-			probe.Close()
+		if isFree(port) {
 			return port
 		}
 	}

@@ -24,7 +24,7 @@ internal sealed class KeyValueService(Http.Api api, EtcdHeaders headers, Proposa
             return fault;
         }
 
-        if ((!request.Serializable && await ConfirmAsync(call) is { } late ? late : await BeginAsync(call)) is { } wait)
+        if (await PrepareReadAsync(call, request.Serializable) is { } wait)
         {
             return wait;
         }
@@ -117,7 +117,7 @@ internal sealed class KeyValueService(Http.Api api, EtcdHeaders headers, Proposa
 
         if (IsReadOnly(request))
         {
-            return (!IsSerializable(request) && await ConfirmAsync(call) is { } late ? late : await BeginAsync(call)) is { } wait
+            return await PrepareReadAsync(call, IsSerializable(request)) is { } wait
                 ? wait
                 : await ReadTogetherAsync(call, request);
         }
@@ -182,13 +182,28 @@ internal sealed class KeyValueService(Http.Api api, EtcdHeaders headers, Proposa
         return null;
     }
 
+    private async ValueTask<EtcdStatus?> PrepareReadAsync(EtcdCall call, bool isLocal)
+    {
+        if (isLocal)
+        {
+            await proposals.CatchUpAsync();
+        }
+        else if (await ConfirmAsync(call) is { } late)
+        {
+            return late;
+        }
+
+        return await BeginAsync(call);
+    }
+
     /// <summary>
     /// Has a first revision happen where there is none. etcd begins at 1, and programs read an answer's revision to watch from there:
     /// 0 is left out of JSON, and stands for "from now on" in a watch.
     /// </summary>
     private async ValueTask<EtcdStatus?> BeginAsync(EtcdCall call)
     {
-        if (api.Store.Applied.Revision > 0 || await ConfirmAsync(call) is not null || api.Store.Applied.Revision > 0)
+        // A local read needs no leader, also on a node that has applied nothing.
+        if (api.Store.Applied.Revision > 0 || api.Consensus.Leadership.Leader is null || await ConfirmAsync(call) is not null || api.Store.Applied.Revision > 0)
         {
             return null;
         }

@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Etcd.Watches;
 /// One stream with any number of watches. One task reads what the client asks for, one serves all watches in turn, so nothing
 /// that it says of how far they are can overtake an event.
 /// </summary>
-internal sealed class WatchStream(Http.Api api, EtcdHeaders headers, EtcdCall call, IEtcdStream stream)
+internal sealed class WatchStream(Http.Api api, EtcdHeaders headers, Proposals proposals, EtcdCall call, IEtcdStream stream)
 {
     /// <summary>Stands for all watches of the stream.</summary>
     private const long All = -1;
@@ -210,6 +210,7 @@ internal sealed class WatchStream(Http.Api api, EtcdHeaders headers, EtcdCall ca
                 await stream.WriteAsync(new WatchResponse { Header = headers.At(api.Store.Applied.Revision), WatchId = watch.Id, Canceled = true });
                 break;
             case WatchRequest.RequestUnionOneofCase.ProgressRequest:
+                await proposals.CatchUpAsync();
                 _progressFrom = Math.Max(1, api.Store.Applied.Revision);
                 break;
         }
@@ -217,7 +218,8 @@ internal sealed class WatchStream(Http.Api api, EtcdHeaders headers, EtcdCall ca
 
     private async ValueTask CreateAsync(WatchCreateRequest request)
     {
-        await new Proposals(api).BeginAsync(call);
+        await proposals.CatchUpAsync();
+        await proposals.BeginAsync(call);
         var revision = api.Store.Applied.Revision;
         if (request.Key.IsEmpty)
         {
