@@ -10,7 +10,7 @@ internal sealed partial class RowReader
         ObjectDisposedException.ThrowIf(_disposed, this);
         Invariant.Holds(from.Revision >= view.Floor, "changes that are read have not been compacted");
         var walk = new ChangeWalk(view, from);
-        _walks.Add(walk);
+        (_walks ??= []).Add(walk);
         return walk;
     }
 

@@ -15,7 +15,7 @@ internal sealed partial class RowReader
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         var cursor = view.Walk(Family.Keys, KeptRecords.OrderOf(time, []), KeptRecords.EndOfOrder);
-        _walks.Add(cursor);
+        (_walks ??= []).Add(cursor);
         try
         {
             for (var stands = cursor.First(); stands; stands = cursor.Next())

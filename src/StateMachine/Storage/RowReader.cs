@@ -5,7 +5,7 @@ namespace RaftCluster.StateMachine.Storage;
 /// <summary>Reads one view.</summary>
 internal sealed partial class RowReader(ReadView view) : IRowReader
 {
-    private readonly List<IDisposable> _walks = [];
+    private List<IDisposable>? _walks;
     private HistoryLookup? _history;
     private bool _disposed;
 
@@ -105,11 +105,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         _disposed = true;
         _history?.Dispose();
         // Whoever stopped in the middle of a range must not keep RocksDB's memory.
-        foreach (var walk in _walks)
-        {
-            walk.Dispose();
-        }
-
+        _walks?.ForEach(static walk => walk.Dispose());
         view.Leave();
     }
 
@@ -125,7 +121,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
 
         ObjectDisposedException.ThrowIf(_disposed, this);
         var walk = Open(table, range, revision, descending);
-        _walks.Add(walk);
+        (_walks ??= []).Add(walk);
         try
         {
             while (walk.Next())
@@ -144,7 +140,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         var cursor = OpenLease(lease);
-        _walks.Add(cursor);
+        (_walks ??= []).Add(cursor);
         try
         {
             for (var stands = cursor.First(); stands; stands = cursor.Next())

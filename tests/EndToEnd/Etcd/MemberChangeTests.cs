@@ -1,4 +1,3 @@
-using System.Net;
 using Google.Protobuf;
 using RaftCluster.Node.Etcd;
 using RaftCluster.Node.Etcd.Messages;
@@ -16,7 +15,7 @@ public sealed class MemberChangeTests : ClusterTests
     public async Task A_learner_is_promoted_and_removed_by_a_client_of_etcd()
     {
         var learner = await Cluster.JoinAsync(Cluster.Nodes[0], "--promote", "manual");
-        using HttpClient toFirst = Connect(Cluster.Nodes[0]), toLearner = Connect(learner);
+        using HttpClient toFirst = EtcdClient.Connect(Cluster.Nodes[0].Settings.Http), toLearner = EtcdClient.Connect(learner.Settings.Http);
         var (first, second, id) = (new EtcdClient(toFirst), new EtcdClient(toLearner), EtcdHeaders.IdOf(learner.Id));
         var members = (await first.CallAsync<MemberListResponse>("Cluster/MemberList", new MemberListRequest())).Members;
 
@@ -34,13 +33,6 @@ public sealed class MemberChangeTests : ClusterTests
         Assert.Equal([members[0]], (await first.CallAsync<MemberListResponse>("Cluster/MemberList", new MemberListRequest())).Members);
         Cluster.Forget(learner);
     }
-
-    private static HttpClient Connect(NodeProcess node) => new()
-    {
-        BaseAddress = node.Settings.Http,
-        DefaultRequestVersion = HttpVersion.Version20,
-        DefaultVersionPolicy = HttpVersionPolicy.RequestVersionExact,
-    };
 
     private static Task AnswersAsync(EtcdClient client, string change, IMessage request, EtcdStatus expected)
     {

@@ -17,6 +17,14 @@ internal sealed class EtcdClient(HttpClient http, params (string Name, string Va
     {
     }
 
+    /// <summary>Speaks HTTP/2 to a server.</summary>
+    public static HttpClient Connect(Uri server) => new()
+    {
+        BaseAddress = server,
+        DefaultRequestVersion = HttpVersion.Version20,
+        DefaultVersionPolicy = HttpVersionPolicy.RequestVersionExact,
+    };
+
     /// <summary>Calls a method with one request and one answer.</summary>
     public async Task<T> CallAsync<T>(string method, IMessage request)
         where T : class, IMessage<T>, new()

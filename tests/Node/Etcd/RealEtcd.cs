@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Net;
 using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Node.Etcd;
@@ -25,12 +24,7 @@ internal sealed class RealEtcd : IAsyncDisposable
         ];
         _process = Process.Start(new ProcessStartInfo(Path.Combine(programs, "etcd"), [.. words, .. options]) { RedirectStandardError = true })!;
         _said = _process.StandardError.ReadToEndAsync();
-        Http = new HttpClient
-        {
-            BaseAddress = new Uri(Url),
-            DefaultRequestVersion = HttpVersion.Version20,
-            DefaultVersionPolicy = HttpVersionPolicy.RequestVersionExact,
-        };
+        Http = EtcdClient.Connect(new Uri(Url));
     }
 
     /// <summary>Where the programs of each version are: Debian's own, and those of a later Debian beside them.</summary>
