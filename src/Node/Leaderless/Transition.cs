@@ -6,14 +6,14 @@ namespace RaftCluster.Node.Leaderless;
 internal sealed class Transition(CopyParts parts, AntiEntropy entropy)
 {
     /// <summary>The leader has given up if it has not asked for so long.</summary>
-    private static readonly TimeSpan _patience = TimeSpan.FromHours(1);
+    private static readonly TimeSpan _timeLimit = TimeSpan.FromHours(1);
 
     private readonly Lock _gate = new();
     private volatile Wish? _wish;
 
     /// <summary>Whether the leader waits to change this node's vote.</summary>
     public bool IsWanted(CopyHolders all) =>
-        _wish is { } wish && wish.Configuration == all.Configuration && parts.Time.GetElapsedTime(wish.AskedAt) < _patience;
+        _wish is { } wish && wish.Configuration == all.Configuration && parts.Time.GetElapsedTime(wish.AskedAt) < _timeLimit;
 
     /// <summary>Begins the work, unless it is begun.</summary>
     /// <returns>Whether it is done.</returns>

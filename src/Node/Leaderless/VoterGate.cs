@@ -9,7 +9,7 @@ internal sealed class VoterGate(CopyParts parts, CopyServer server)
     private const string Look = "the nodes work on it, so ask again; 'raftctl table copies TABLE' shows the copies";
 
     /// <summary>How long one request waits for the copies. No other change of the members can be made meanwhile.</summary>
-    private static readonly TimeSpan _patience = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
 
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
 
@@ -25,7 +25,7 @@ internal sealed class VoterGate(CopyParts parts, CopyServer server)
         var staying = all.Nodes.Remove(node);
         var newest = parts.Tables.Leaderless.Max(table => table.Created);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limit.CancelAfter(_patience);
+        limit.CancelAfter(_timeLimit);
         var ready = isAlive ? AwaitAsync(node, CopyRequest.About(CopyQuestion.Prepare, newest), limit.Token) : Task.FromResult(true);
 
         // Majorities overlap across one change only. So a majority must have all that was acknowledged before the last one.

@@ -19,8 +19,8 @@ const (
 	// ThroughProxy says that no proxy of etcd stands before the nodes.
 	ThroughProxy = false
 
-	// RequestWaitTimeout is how long tests let a request wait for a new leader.
-	RequestWaitTimeout = 8 * time.Second
+	// RequestWaitTimeout is how long tests let a request wait for a new leader, or for a ping: gRPC sends one in 10 s at most.
+	RequestWaitTimeout = 12 * time.Second
 
 	requestTimeout = 20 * time.Second
 	tickDuration   = 10 * time.Millisecond

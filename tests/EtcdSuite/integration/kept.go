@@ -29,7 +29,7 @@ func takeKept(t testing.TB, cfg *ClusterConfig) *cluster {
 
 // keep empties a cluster for another test; false when none could use it.
 func keep(t testing.TB, c *cluster) bool {
-	if !isPlain(&c.cfg) || c.isPartitioned || strings.HasPrefix(t.Name(), "TestMember") {
+	if !isPlain(&c.cfg) || c.isPartitioned || (t != nil && strings.HasPrefix(t.Name(), "TestMember")) {
 		return false
 	}
 
@@ -72,7 +72,9 @@ func isPlain(cfg *ClusterConfig) bool {
 	return cfg.ClientTLS == nil && cfg.PeerTLS == nil && !cfg.UseIP && cfg.WatchProgressNotifyInterval == 0
 }
 
-func isOfPartitions(t testing.TB) bool { return strings.Contains(t.Name(), "Partition") }
+func isOfPartitions(t testing.TB) bool {
+	return t != nil && (strings.Contains(t.Name(), "Partition") || t.Name() == "TestV3LeaseFailover")
+}
 
 func skipException(t testing.TB) {
 	if reason := findNote(t, "never"); reason != "" && os.Getenv("ETCD_SUITE_ALL") == "" {
