@@ -34,7 +34,7 @@ func keep(t testing.TB, c *cluster) bool {
 	}
 
 	for _, m := range c.Members {
-		if m.isWorn {
+		if m.isWorn || m.ClientTLSInfo != nil {
 			return false
 		}
 
