@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Net;
 using System.Text.Json;
 using Google.Protobuf;
 using RaftCluster.Node.Consistency;
@@ -40,12 +39,7 @@ public sealed class EtcdImportTests
         await using var source = await TestNode.LeaderAsync(history: new History(TestNode.ClusterId + 1, 1));
         await using var cluster = await TestCluster.StartAsync(3);
         var leader = await cluster.LeaderAsync();
-        using var http = new HttpClient
-        {
-            BaseAddress = cluster.Nodes.First(node => node != leader).Settings.Http,
-            DefaultRequestVersion = HttpVersion.Version20,
-            DefaultVersionPolicy = HttpVersionPolicy.RequestVersionExact,
-        };
+        using var http = EtcdClient.Connect(cluster.Nodes.First(node => node != leader).Settings.Http);
         await SwitchAsync(UrlOf(source), new EtcdClient(source), cluster.Endpoints, new EtcdClient(http), compacts: false, () => TestCluster.KillAsync([leader]));
     }
 
@@ -73,6 +67,34 @@ public sealed class EtcdImportTests
         (await RunAsync(target, [.. words, "--others", "delete"])).Succeeds();
         var rows = await RowsAsync(new EtcdClient(target));
         Assert.Equal(["new/a=1", "new/b=2", "other=stays"], rows.Kvs.Select(row => $"{row.Key.ToStringUtf8()}={row.Value.ToStringUtf8()}"));
+    }
+
+    [Fact]
+    public async Task A_row_whose_delete_was_compacted_before_the_import_read_it_is_deleted()
+    {
+        await using var node = await TestNode.LeaderAsync(history: new History(TestNode.ClusterId + 1, 1));
+        await using var target = await TestNode.LeaderAsync();
+        var source = new EtcdClient(node);
+        await PutAsync(source, "gone", "1", 0);
+        using var import = Start(UrlOf(target), "import", "--from-etcd", UrlOf(node), "--json");
+        var said = import.StandardError.ReadToEndAsync();
+        await UntilAsync(import, "equal", said);
+
+        // The long values fill the window of the paused import, so the source can't send the delete.
+        Signals.Send(import.Id, Signal.Stop);
+        for (var time = 0; time < 8; time++)
+        {
+            await PutAsync(source, "long", new string('x', 1 << 20), 0);
+        }
+
+        await source.CallAsync<DeleteRangeResponse>("KV/DeleteRange", new DeleteRangeRequest { Key = Text("gone") });
+        await source.CallAsync<CompactionResponse>("KV/Compact", new CompactionRequest { Revision = await PutAsync(source, "long", "2", 0) });
+        Signals.Send(import.Id, Signal.Continue);
+        Signals.Send(import.Id, Signal.Terminate);
+        await import.WaitForExitAsync().WaitAsync(_bound);
+
+        Assert.True(import.ExitCode == 0, await said);
+        Assert.Equal((await RowsAsync(source)).Kvs.Select(Shown), (await RowsAsync(new EtcdClient(target))).Kvs.Select(Shown));
     }
 
     [Fact]
@@ -113,7 +135,7 @@ public sealed class EtcdImportTests
         var said = import.StandardError.ReadToEndAsync();
         using var stop = new CancellationTokenSource();
         var writes = WriteAsync(source, compacts, stop.Token);
-        Assert.Equal("equal", await UntilAsync(import, "equal"));
+        Assert.Equal("equal", await UntilAsync(import, "equal", said));
         if (trouble is not null)
         {
             await trouble();
@@ -162,7 +184,7 @@ public sealed class EtcdImportTests
     private static async Task<long> PutAsync(EtcdClient client, string key, string value, long lease) =>
         (await client.CallAsync<PutResponse>("KV/Put", new PutRequest { Key = Text(key), Value = Text(value), Lease = lease })).Header.Revision;
 
-    private static async Task<string> UntilAsync(Process import, string state)
+    private static async Task<string> UntilAsync(Process import, string state, Task<string> said)
     {
         while (await import.StandardOutput.ReadLineAsync().WaitAsync(_bound) is { } line)
         {
@@ -172,7 +194,7 @@ public sealed class EtcdImportTests
             }
         }
 
-        return $"it ended with {import.ExitCode}";
+        throw new InvalidOperationException($"the import ended: {await said}");
     }
 
     private static Task<RangeResponse> RowsAsync(EtcdClient client) =>

@@ -1,5 +1,7 @@
 using System.Runtime.CompilerServices;
+using System.Security.Cryptography;
 using Google.Protobuf;
+using Grpc.Core;
 using RaftCluster.Cli.EtcdMessages;
 
 namespace RaftCluster.Cli;
@@ -21,8 +23,12 @@ internal sealed class EtcdCopy(EtcdPlan plan, EtcdNodes source, EtcdNodes target
 
     private readonly EtcdPages _there = new(source);
     private readonly EtcdPages _here = new(target);
+
+    /// <summary>Hashes of the keys that this import has copied. A later comparison deletes those that etcd has no more.</summary>
+    private readonly HashSet<ulong> _copied = [];
     private long _compared;
     private long _others;
+
     /// <summary>The revision of etcd up to which all is here.</summary>
     internal long Reached { get; private set; }
 
@@ -97,6 +103,7 @@ internal sealed class EtcdCopy(EtcdPlan plan, EtcdNodes source, EtcdNodes target
 
         if (rows.Count > 0)
         {
+            Remember(rows.Keys);
             await writer.WriteAsync(rows, stop);
         }
 
@@ -111,10 +118,18 @@ internal sealed class EtcdCopy(EtcdPlan plan, EtcdNodes source, EtcdNodes target
     /// <summary>Whether both have as many rows, as far as that tells anything.</summary>
     /// <param name="refused">How many rows could not be written.</param>
     /// <param name="stop">Gives up.</param>
-    internal async Task<(long There, long Here)> CountAsync(long refused, CancellationToken stop)
+    /// <returns>Null when etcd has compacted the revision meanwhile.</returns>
+    internal async Task<(long There, long Here)?> CountAsync(long refused, CancellationToken stop)
     {
-        var there = (await _there.CountAsync(plan.Source, Reached, stop)).Count;
-        return (there, plan.Others == OtherRows.Keep || refused > 0 ? there : (await _here.CountAsync(plan.Target, 0, stop)).Count);
+        try
+        {
+            var there = (await _there.CountAsync(plan.Source, Reached, stop)).Count;
+            return (there, plan.Others == OtherRows.Keep || refused > 0 ? there : (await _here.CountAsync(plan.Target, 0, stop)).Count);
+        }
+        catch (RpcException compacted) when (compacted.StatusCode == StatusCode.OutOfRange)
+        {
+            return null;
+        }
     }
 
     /// <summary>How many rows there are to copy.</summary>
@@ -129,6 +144,7 @@ internal sealed class EtcdCopy(EtcdPlan plan, EtcdNodes source, EtcdNodes target
     private async Task WriteAsync(RangeResponse page, EtcdRange part, bool isEmpty, CancellationToken stop)
     {
         var rows = page.Kvs.ToDictionary(row => plan.KeyOf(row.Key), static row => (KeyValue?)row);
+        Remember(rows.Keys);
         await leases.MakeAsync(page.Kvs.Where(static row => row.Lease > 0).Select(static row => row.Lease).Distinct(), stop);
         for (var left = isEmpty ? null : (EtcdRange?)part; left is { } range;)
         {
@@ -154,9 +170,28 @@ internal sealed class EtcdCopy(EtcdPlan plan, EtcdNodes source, EtcdNodes target
         await writer.WriteAsync(rows, stop);
     }
 
-    /// <summary>Whether a row that etcd does not have is deleted. Nobody can tell whether an earlier import left it or somebody else wrote it.</summary>
+    private static ulong HashOf(ByteString key) => BitConverter.ToUInt64(SHA256.HashData(key.Span));
+
+    private void Remember(IEnumerable<ByteString> keys)
+    {
+        var hashes = keys.Select(HashOf).ToList();
+        lock (_copied)
+        {
+            _copied.UnionWith(hashes);
+        }
+    }
+
+    /// <summary>Whether a row that etcd does not have is deleted. Unless this import copied it, nobody can tell whether an earlier import left it or somebody else wrote it.</summary>
     private bool IsToGo(KeyValue row)
     {
+        lock (_copied)
+        {
+            if (_copied.Contains(HashOf(row.Key)))
+            {
+                return true;
+            }
+        }
+
         if (plan.Others is null)
         {
             throw new EtcdException(

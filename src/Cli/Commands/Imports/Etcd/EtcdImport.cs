@@ -82,7 +82,6 @@ internal sealed class EtcdImport
                 }
                 catch (MissedException missed)
                 {
-                    _follows = false;
                     _progress.End();
                     await _context.Terminal.Error.WriteLineAsync($"All rows are compared anew: {missed.Message}.");
                 }
@@ -151,14 +150,9 @@ internal sealed class EtcdImport
                 await RaiseAsync(revision, stop);
             }
 
-            if (_copy.Reached >= revision && !_target.HasUnknown)
+            if (_copy.Reached >= revision && !_target.HasUnknown && (isCounted || await CompareCountsAsync(stop)))
             {
-                if (!isCounted)
-                {
-                    await CompareCountsAsync(stop);
-                    isCounted = true;
-                }
-
+                isCounted = true;
                 if (isLast)
                 {
                     // Their clients have the whole time to come here.
@@ -204,12 +198,17 @@ internal sealed class EtcdImport
         }
     }
 
-    private async Task CompareCountsAsync(CancellationToken stop)
+    /// <returns>False when they can't be compared at this revision.</returns>
+    private async Task<bool> CompareCountsAsync(CancellationToken stop)
     {
-        var (there, here) = await _copy.CountAsync(Volatile.Read(ref _refused), stop);
+        if (await _copy.CountAsync(Volatile.Read(ref _refused), stop) is not var (there, here))
+        {
+            return false;
+        }
+
         if (there == here)
         {
-            return;
+            return true;
         }
 
         var why = string.Create(CultureInfo.InvariantCulture, $"there are {here} rows here, and {there} in etcd");
