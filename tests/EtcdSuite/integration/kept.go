@@ -73,7 +73,7 @@ func isPlain(cfg *ClusterConfig) bool {
 }
 
 func isOfPartitions(t testing.TB) bool {
-	return t != nil && (strings.Contains(t.Name(), "Partition") || t.Name() == "TestV3LeaseFailover")
+	return t != nil && strings.Contains(t.Name(), "Partition")
 }
 
 func skipException(t testing.TB) {
