@@ -84,6 +84,32 @@ internal sealed class LeaseService(Http.Api api, EtcdHeaders headers, Proposals 
     /// <summary>Keeps leases alive, one message after the other, until the client ends the stream.</summary>
     public async ValueTask<EtcdStatus> KeepAliveAsync(EtcdCall call, IEtcdStream stream)
     {
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(call.Aborted);
+        var (period, leaderless) = (TimeSpan.FromMilliseconds(500), TimeSpan.Zero);
+
+        // A client that needs a leader must learn in time that it has to go to another node, also while it sends nothing.
+        await using var clock = call.NeedsLeader ? api.Time.CreateTimer(Look, null, period, period) : null;
+        try
+        {
+            return await RenewEachAsync(call with { Aborted = end.Token }, stream);
+        }
+        catch (OperationCanceledException) when (end.IsCancellationRequested && !call.Aborted.IsCancellationRequested)
+        {
+            return EtcdStatus.NoLeader;
+        }
+
+        void Look(object? state)
+        {
+            leaderless = api.Consensus.Leadership.Leader is null ? leaderless + period : TimeSpan.Zero;
+            if (leaderless >= EtcdLimits.LongestLeaderless)
+            {
+                end.Cancel();
+            }
+        }
+    }
+
+    private async ValueTask<EtcdStatus> RenewEachAsync(EtcdCall call, IEtcdStream stream)
+    {
         while (true)
         {
             var (request, fault) = await stream.ReadAsync(LeaseKeepAliveRequest.Parser, call.Aborted);
