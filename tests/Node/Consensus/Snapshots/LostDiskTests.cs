@@ -26,6 +26,9 @@ public sealed class LostDiskTests : IDisposable
         var (lost, late) = cluster.Members.Where(member => member.Id != leader).Select(member => member.Id).ToArray() is [var one, var two]
             ? (one, two)
             : default;
+
+        // Two nodes with empty logs could not tell this from the start of a cluster.
+        await cluster[late].WaitForAppliedAsync(1, Cancellation);
         await cluster.StopAsync(late);
         var written = Assert.IsType<Proposal.Done>(await cluster[leader].ProposeAsync(TestCluster.Put("precious", "1"), Durability.Quorum, Cancellation));
 
