@@ -2,6 +2,7 @@ using RaftCluster.Node;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Faults;
 using RaftCluster.Node.Host;
+using RaftCluster.Node.Http.OpenApi;
 using RaftCluster.Node.LogTool;
 using RaftCluster.Node.Offline;
 using RaftCluster.Node.Supervision;
@@ -31,6 +32,11 @@ if (args is ["recover", ..])
 if (args is ["health", ..])
 {
     return await HealthCommand.RunAsync(args[1..], Environment.GetEnvironmentVariables(), Console.Out, Console.Error);
+}
+
+if (args is ["openapi", ..])
+{
+    return OpenApiCommand.Run(args.AsSpan(1), Console.OpenStandardOutput(), Console.Error);
 }
 
 ProcessTuning.Apply();

@@ -82,11 +82,11 @@ public sealed partial class ManifestTests
     [Fact]
     public void Probes_ask_for_what_the_node_answers_and_a_node_that_is_not_ready_is_not_restarted()
     {
-        var described = File.ReadAllText(Path.Combine(Repository.Root, "src/Node/Http/openapi.json"));
+        var described = RaftCluster.Node.Http.Routes.All.Select(route => route.Path).ToList();
         foreach (var (probe, path) in (ReadOnlySpan<(string, string)>)[("startupProbe", "/livez"), ("livenessProbe", "/livez"), ("readinessProbe", "/readyz")])
         {
             Assert.Equal((path, "http"), (Text(At(Container, $"{probe}.httpGet"), "path"), Text(At(Container, $"{probe}.httpGet"), "port")));
-            Assert.Contains($"\"{path}\"", described, StringComparison.Ordinal);
+            Assert.Contains(path, described);
         }
     }
 

@@ -97,6 +97,7 @@ internal static class OptionList
             .AppendLine("Usage: raftcluster-node --node ID --data FOLDER [options]")
             .AppendLine("       raftcluster-node log dump|verify FOLDER    reads a node's log without starting it: log --help")
             .AppendLine("       raftcluster-node health [options]          asks the running node whether it works: health --help")
+            .AppendLine("       raftcluster-node openapi                   prints the HTTP API as OpenAPI 3.1")
             .AppendLine();
         foreach (var line in All)
         {

@@ -6,105 +6,16 @@ using RaftCluster.Node.Http.Feeds;
 using RaftCluster.Node.Http.Leaderless;
 using RaftCluster.Node.Http.Leases;
 using RaftCluster.Node.Http.Locks;
+using RaftCluster.Node.Http.OpenApi;
 using RaftCluster.Node.Http.Sites;
 using RaftCluster.Node.Http.Transactions;
 using RaftCluster.Node.Http.WebConsole;
 using RaftCluster.Node.Tables;
+using static RaftCluster.Node.Http.RouteVerb;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>Answers one request.</summary>
-internal delegate ValueTask Handler(Call call);
-
-/// <summary>One path of the API and its verbs.</summary>
-/// <param name="Path">The path, as OpenAPI writes it.</param>
-/// <param name="Verbs">What answers each verb.</param>
-internal sealed record Route(string Path, params (string Verb, Handler Answer)[] Verbs)
-{
-    /// <summary>The most verbs that a route has.</summary>
-    public const int MostVerbs = 6;
-
-    /// <summary>Whether it is about rows: such requests are the node's load.</summary>
-    public bool IsOfRows { get; init; }
-
-    /// <summary>What a token must be good for to read here, where tokens are asked for.</summary>
-    public Right ToRead { get; init; } = Right.Admin;
-
-    /// <summary>What a token must be good for to do anything else here.</summary>
-    public Right ToWrite { get; init; } = Right.Admin;
-
-    /// <summary>Whether a request stays within the rows that its token is limited to; null where such tokens are of no use.</summary>
-    public Func<Call, Caller, Problem?>? Limit { get; init; }
-
-    /// <summary>The rights of another site's token in a request; null where it has none.</summary>
-    public Func<Call, Caller, Caller?>? ForSites { get; init; }
-
-    /// <summary>Whether what is here may be of a table without a leader, of whose copies a request asks more.</summary>
-    public bool IsOfCopies { get; init; }
-
-    private readonly string _allow = string.Join(", ", Verbs.Select(verb => verb.Verb));
-
-    private static int _made;
-
-    /// <summary>Its number among all routes, from 0 on.</summary>
-    public int Number { get; } = _made++;
-
-    /// <summary>Answers a request to this path.</summary>
-    public ValueTask AnswerAsync(Call call)
-    {
-        call.Route = this;
-        for (var at = 0; at < Verbs.Length; at++)
-        {
-            if (Verbs[at].Verb == call.Method)
-            {
-                call.Verb = at;
-                call.IsOfRows = IsOfRows;
-                return call.Api.Gatekeeper is { } keeper && (call.IsWrite ? ToWrite : ToRead) is not Right.None and var right
-                    ? AdmitAsync(call, keeper, right)
-                    : ServeAsync(call);
-            }
-        }
-
-        return call.RefuseAsync(new Problem(
-            ProblemCode.MethodNotAllowed, $"{Path} knows {_allow}, not {call.Method}", "method")
-        { Allow = _allow });
-    }
-
-    private ValueTask AdmitAsync(Call call, Authenticator keeper, Right right)
-    {
-        var shown = HttpCredentials.Of(call.Request, call.Api.Options.Security);
-        return keeper.Find(shown) is { } caller ? AdmitAsync(call, caller, right) : AskAsync();
-
-        async ValueTask AskAsync()
-        {
-            var (newest, problem) = await keeper.FindNewestAsync(shown);
-            await (newest is null ? RefuseAsync(call, problem!) : AdmitAsync(call, newest, right));
-        }
-    }
-
-    private ValueTask AdmitAsync(Call call, Caller caller, Right right)
-    {
-        call.Caller = caller = (caller.Right == Right.Site ? ForSites?.Invoke(call, caller) : null) ?? caller;
-        return Refusal(call, caller, right) is { } problem ? RefuseAsync(call, problem) : ServeAsync(call);
-    }
-
-    private ValueTask RefuseAsync(Call call, Problem problem) =>
-        Audited.NameOf(Verbs[call.Verb].Answer) is { } action ? Audited.RefuseAsync(call, action, problem) : call.RefuseAsync(problem);
-
-    /// <summary>Whether a request that is served for long would still be let in: its token may have been revoked.</summary>
-    public bool StillAdmits(Call call) =>
-        call.Caller is null
-        || (call.Api.Gatekeeper!.Find(HttpCredentials.Of(call.Request, call.Api.Options.Security)) is { } caller
-            && Refusal(call, caller, call.IsWrite ? ToWrite : ToRead) is null);
-
-    private Problem? Refusal(Call call, Caller caller, Right right) =>
-        caller.Require(right)
-        ?? (!caller.IsLimited || right <= Right.Monitor ? null : Limit is null ? caller.Beyond($"{call.Method} {Path}") : Limit(call, caller));
-
-    private ValueTask ServeAsync(Call call) => (call.ReadTerms() ?? (IsOfCopies ? null : ServedBy.Refuse(call))) is { } problem ? call.RefuseAsync(problem) : Verbs[call.Verb].Answer(call);
-}
-
-/// <summary>Every path of the API. The OpenAPI document is tested against this list.</summary>
+/// <summary>Every path of the API. The OpenAPI document is generated from this list.</summary>
 internal static class Routes
 {
     private const string KeyRoot = "/v1/kv/";
@@ -117,107 +28,116 @@ internal static class Routes
 
     private static readonly Route _row = new(
         "/v1/kv/{key}",
-        ("GET", ReadRow.AnswerAsync), ("HEAD", ReadRow.AnswerAsync), ("PUT", WriteRow.PutAsync), ("DELETE", WriteRow.DeleteAsync))
+        Get(ReadRow.AnswerAsync, RowSpec.Get),
+        Put(WriteRow.PutAsync, RowSpec.Put),
+        Delete(WriteRow.DeleteAsync, RowSpec.Delete))
     { IsOfRows = true, ToRead = Right.Read, ToWrite = Right.Write, Limit = Authorization.OfRow };
 
     private static readonly Route _rows = new(
-        "/v1/kv", ("GET", ReadRange.AnswerAsync), ("HEAD", ReadRange.AnswerAsync), ("DELETE", DeleteRange.AnswerAsync))
+        "/v1/kv", Get(ReadRange.AnswerAsync, RangeSpec.Get), Delete(DeleteRange.AnswerAsync, RangeSpec.Delete))
     { IsOfRows = true, ToRead = Right.Read, ToWrite = Right.Write, Limit = Authorization.OfRows };
 
     private static readonly Route _table = new(
         "/v1/tables/{table}",
-        ("GET", ReadTable.AnswerAsync), ("HEAD", ReadTable.AnswerAsync),
-        ("PUT", Audited.As("table.define", WriteTable.PutAsync)), ("DELETE", Audited.As("table.drop", WriteTable.DeleteAsync)))
+        Get(ReadTable.AnswerAsync, TableSpec.Get),
+        Put(Audited.As("table.define", WriteTable.PutAsync), TableSpec.Put),
+        Delete(Audited.As("table.drop", WriteTable.DeleteAsync), TableSpec.Delete))
     { ToRead = Right.Read, Limit = Authorization.OfTable };
 
     private static readonly Route _tableRows = new(
         "/v1/tables/{table}/rows",
-        ("GET", ServedBy.Table(ReadRange.AnswerAsync, CopiedRows.GetAsync)), ("HEAD", ServedBy.Table(ReadRange.AnswerAsync, CopiedRows.GetAsync)),
-        ("POST", ServedBy.Table(WriteRow.PostAsync, CopiedRows.PostAsync)), ("DELETE", ServedBy.Table(DeleteRange.AnswerAsync, CopiedRows.DeleteAsync)))
+        Get(ServedBy.Table(ReadRange.AnswerAsync, CopiedRows.GetAsync), RangeSpec.GetInTable),
+        Post(ServedBy.Table(WriteRow.PostAsync, CopiedRows.PostAsync), RowSpec.PostInTable),
+        Delete(ServedBy.Table(DeleteRange.AnswerAsync, CopiedRows.DeleteAsync), RangeSpec.DeleteInTable))
     { IsOfCopies = true, ForSites = SiteAccess.OfRows, IsOfRows = true, ToRead = Right.Read, ToWrite = Right.Write, Limit = Authorization.OfRows };
 
     private static readonly Route _tableRow = new(
         "/v1/tables/{table}/rows/{key}",
-        ("GET", ServedBy.Table(ReadRow.AnswerAsync, CopiedRow.GetAsync)), ("HEAD", ServedBy.Table(ReadRow.AnswerAsync, CopiedRow.GetAsync)),
-        ("PUT", ServedBy.Table(WriteRow.PutAsync, CopiedRow.PutAsync)),
-        ("PATCH", ServedBy.Table(WriteRow.PatchAsync, CopiedRow.PatchAsync)),
-        ("DELETE", ServedBy.Table(WriteRow.DeleteAsync, CopiedRow.DeleteAsync)))
+        Get(ServedBy.Table(ReadRow.AnswerAsync, CopiedRow.GetAsync), RowSpec.GetInTable),
+        Put(ServedBy.Table(WriteRow.PutAsync, CopiedRow.PutAsync), RowSpec.PutInTable),
+        Patch(ServedBy.Table(WriteRow.PatchAsync, CopiedRow.PatchAsync), RowSpec.PatchInTable), Delete(ServedBy.Table(WriteRow.DeleteAsync, CopiedRow.DeleteAsync), RowSpec.DeleteInTable))
     { IsOfCopies = true, ForSites = SiteAccess.OfRows, IsOfRows = true, ToRead = Right.Read, ToWrite = Right.Write, Limit = Authorization.OfRow };
 
     private static readonly Route _tableCopies = new(
         "/v1/tables/{table}/copies",
-        ("GET", TableCopies.GetAsync), ("HEAD", TableCopies.GetAsync), ("POST", Audited.As("table.compare", TableCopies.PostAsync)))
+        Get(TableCopies.GetAsync, CopySpec.Get),
+        Post(Audited.As("table.compare", TableCopies.PostAsync), CopySpec.Compare))
     { ToRead = Right.Read };
 
     private static readonly Route _lease = new(
         "/v1/leases/{id}",
-        ("GET", ReadLease.AnswerAsync), ("HEAD", ReadLease.AnswerAsync), ("PUT", KeepLease.AnswerAsync), ("DELETE", EndLease.AnswerAsync))
+        Get(ReadLease.AnswerAsync, LeaseSpec.Get),
+        Put(KeepLease.AnswerAsync, LeaseSpec.Keep),
+        Delete(EndLease.AnswerAsync, LeaseSpec.End))
     { ToRead = Right.Read, ToWrite = Right.Write, Limit = Authorization.OfLease };
 
     private static readonly Route _lock = new(
         "/v1/locks/{name}",
-        ("GET", ReadLock.AnswerAsync), ("HEAD", ReadLock.AnswerAsync), ("PUT", AcquireLock.AnswerAsync), ("DELETE", ReleaseLock.AnswerAsync))
+        Get(ReadLock.AnswerAsync, LockSpec.Get),
+        Put(AcquireLock.AnswerAsync, LockSpec.Acquire),
+        Delete(ReleaseLock.AnswerAsync, LockSpec.Release))
     { ToRead = Right.Read, ToWrite = Right.Write, Limit = Authorization.OfLock };
 
     private static readonly Route _token = new(
         "/v1/tokens/{name}",
-        ("GET", ReadTokens.AnswerOneAsync), ("HEAD", ReadTokens.AnswerOneAsync),
-        ("PUT", Audited.As("token.create", TokenPut.AnswerAsync)), ("DELETE", Audited.As("token.revoke", TokenDelete.AnswerAsync)));
+        Get(ReadTokens.AnswerOneAsync, TokenSpec.Get),
+        Put(Audited.As("token.create", TokenPut.AnswerAsync), TokenSpec.Put),
+        Delete(Audited.As("token.revoke", TokenDelete.AnswerAsync), TokenSpec.Delete));
 
     private static readonly Route _site = new(
         "/v1/sites/{name}",
-        ("PUT", Audited.As("site.put", SitePut.AnswerAsync)), ("DELETE", Audited.As("site.remove", SiteDelete.AnswerAsync)));
+        Put(Audited.As("site.put", SitePut.AnswerAsync), SiteSpec.Put),
+        Delete(Audited.As("site.remove", SiteDelete.AnswerAsync), SiteSpec.Delete));
 
-    private static readonly Route _siteChanges = new("/v1/sites/{name}/changes", ("GET", SiteFeed.AnswerAsync)) { ForSites = SiteAccess.OfChanges };
+    private static readonly Route _siteChanges = new("/v1/sites/{name}/changes", GetWithoutHead(SiteFeed.AnswerAsync, SiteSpec.Follow))
+    { ForSites = SiteAccess.OfChanges };
 
     private static readonly Route _member = new(
         "/v1/members/{id}",
-        ("PATCH", Audited.As("member.change", ChangeMembers.AlterAsync)),
-        ("DELETE", Audited.As("member.remove", ChangeMembers.RemoveAsync)));
+        Patch(Audited.As("member.change", ChangeMembers.AlterAsync), MemberSpec.Alter),
+        Delete(Audited.As("member.remove", ChangeMembers.RemoveAsync), MemberSpec.Remove));
 
     /// <summary>The change feed: its answers have no end.</summary>
-    public static Route Changes { get; } = new("/v1/changes", ("GET", ReadChanges.AnswerAsync), ("HEAD", ReadChanges.AnswerAsync))
-    {
-        ToRead = Right.Read,
-        Limit = Authorization.OfFeed,
-    };
+    public static Route Changes { get; } = new("/v1/changes", Get(ReadChanges.AnswerAsync, FeedSpec.Follow))
+    { ToRead = Right.Read, Limit = Authorization.OfFeed };
 
-    private static readonly Route _console = new(
-        "/ui/{file}", ("GET", ConsoleFile.AnswerAsync), ("HEAD", ConsoleFile.AnswerAsync))
-    { ToRead = Right.None };
+    private static readonly Route _console = new("/ui/{file}", Get(ConsoleFile.AnswerAsync, ConsoleSpec.GetFile)) { ToRead = Right.None };
 
-    private static readonly Route _problem = new("/problems/{code}", ("GET", ProblemPage.AnswerAsync), ("HEAD", ProblemPage.AnswerAsync))
-    {
-        ToRead = Right.None,
-    };
+    private static readonly Route _problem = new("/problems/{code}", Get(ProblemPage.AnswerAsync, ProblemSpec.Get)) { ToRead = Right.None };
 
     private static readonly Route[] _fixed =
     [
         Changes,
-        new("/v1/snapshot", ("GET", Audited.As("backup", Snapshot.AnswerAsync))),
-        new("/v1/compact", ("POST", Audited.As("compact", CompactHistory.AnswerAsync))),
-        new("/v1/conflicts", ("GET", ConflictList.AnswerAsync), ("HEAD", ConflictList.AnswerAsync)) { ToRead = Right.Read, Limit = ConflictList.Limit },
-        new("/v1/tables", ("GET", ReadTables.AnswerAsync), ("HEAD", ReadTables.AnswerAsync)) { ToRead = Right.Read },
-        new("/v1/txn", ("POST", Transact.AnswerAsync)) { ForSites = SiteAccess.OfTransactions, IsOfRows = true, ToWrite = Right.Read, Limit = Authorization.OfNone },
-        new("/v1/batch", ("POST", WriteBatch.AnswerAsync)) { ForSites = SiteAccess.OfTransactions, IsOfRows = true, ToWrite = Right.Write, Limit = Authorization.OfNone },
-        new("/v1/sites", ("GET", SiteList.AnswerAsync), ("HEAD", SiteList.AnswerAsync)) { ToRead = Right.Monitor },
-        new("/v1/tokens", ("GET", ReadTokens.AnswerAsync), ("HEAD", ReadTokens.AnswerAsync)),
-        new("/v1/leases", ("POST", GrantLease.AnswerAsync)) { ToWrite = Right.Write, Limit = Authorization.OfNone },
-        new("/v1/locks", ("GET", ReadLocks.AnswerAsync), ("HEAD", ReadLocks.AnswerAsync)) { ToRead = Right.Read, Limit = Authorization.OfLocks },
-        new("/v1/cluster", ("GET", ClusterView.AnswerAsync), ("HEAD", ClusterView.AnswerAsync)) { ToRead = Right.Monitor },
-        new("/v1/cluster/nodes", ("GET", ClusterSurvey.AnswerAsync), ("HEAD", ClusterSurvey.AnswerAsync)) { ToRead = Right.Monitor },
-        new("/v1/members", ("GET", ChangeMembers.ShowAsync), ("HEAD", ChangeMembers.ShowAsync), ("POST", Audited.As("member.add", ChangeMembers.AddAsync))) { ToRead = Right.Monitor },
-        new("/v1/cluster/leader", ("POST", Audited.As("leader.transfer", LeaderTransfer.AnswerAsync))),
-        new("/v1/cluster/failover", ("POST", Audited.As("failover", NodeDuty.FailOverAsync))),
-        new("/v1/cluster/drain", ("POST", Audited.As("node.drain", NodeDuty.DrainAsync))),
-        new("/v1/cluster/undrain", ("POST", Audited.As("node.undrain", NodeDuty.UndrainAsync))),
-        new("/v1/node", ("GET", NodeView.AnswerAsync), ("HEAD", NodeView.AnswerAsync)) { ToRead = Right.Monitor },
-        new("/v1/node/log", ("GET", NodeView.AnswerLogAsync), ("HEAD", NodeView.AnswerLogAsync)) { ToRead = Right.Monitor },
-        new("/livez", ("GET", HealthPages.AnswerLiveAsync), ("HEAD", HealthPages.AnswerLiveAsync)) { ToRead = Right.None },
-        new("/readyz", ("GET", HealthPages.AnswerReadyAsync), ("HEAD", HealthPages.AnswerReadyAsync)) { ToRead = Right.None },
-        new("/metrics", ("GET", MetricsPage.AnswerAsync), ("HEAD", MetricsPage.AnswerAsync)) { ToRead = Right.Monitor },
-        new("/ui", ("GET", ConsoleFile.AnswerAsync), ("HEAD", ConsoleFile.AnswerAsync)) { ToRead = Right.None },
-        new("/openapi.json", ("GET", OpenApi.AnswerAsync), ("HEAD", OpenApi.AnswerAsync)) { ToRead = Right.None },
+        new("/v1/snapshot", GetWithoutHead(Audited.As("backup", Snapshot.AnswerAsync), HistorySpec.BackUp)),
+        new("/v1/compact", Post(Audited.As("compact", CompactHistory.AnswerAsync), HistorySpec.Compact)),
+        new("/v1/conflicts", Get(ConflictList.AnswerAsync, ConflictSpec.List)) { ToRead = Right.Read, Limit = ConflictList.Limit },
+        new("/v1/tables", Get(ReadTables.AnswerAsync, TableSpec.List)) { ToRead = Right.Read },
+        new("/v1/txn", Post(Transact.AnswerAsync, TransactionSpec.Post))
+        { ForSites = SiteAccess.OfTransactions, IsOfRows = true, ToWrite = Right.Read, Limit = Authorization.OfNone },
+        new("/v1/batch", Post(WriteBatch.AnswerAsync, BatchSpec.Post))
+        { ForSites = SiteAccess.OfTransactions, IsOfRows = true, ToWrite = Right.Write, Limit = Authorization.OfNone },
+        new("/v1/sites", Get(SiteList.AnswerAsync, SiteSpec.List)) { ToRead = Right.Monitor },
+        new("/v1/tokens", Get(ReadTokens.AnswerAsync, TokenSpec.List)),
+        new("/v1/leases", Post(GrantLease.AnswerAsync, LeaseSpec.Grant)) { ToWrite = Right.Write, Limit = Authorization.OfNone },
+        new("/v1/locks", Get(ReadLocks.AnswerAsync, LockSpec.List)) { ToRead = Right.Read, Limit = Authorization.OfLocks },
+        new("/v1/cluster", Get(ClusterView.AnswerAsync, ClusterSpec.Get)) { ToRead = Right.Monitor },
+        new("/v1/cluster/nodes", Get(ClusterSurvey.AnswerAsync, ClusterSpec.Survey)) { ToRead = Right.Monitor },
+        new(
+            "/v1/members",
+            Get(ChangeMembers.ShowAsync, MemberSpec.List),
+            Post(Audited.As("member.add", ChangeMembers.AddAsync), MemberSpec.Add))
+        { ToRead = Right.Monitor },
+        new("/v1/cluster/leader", Post(Audited.As("leader.transfer", LeaderTransfer.AnswerAsync), ClusterSpec.Transfer)),
+        new("/v1/cluster/failover", Post(Audited.As("failover", NodeDuty.FailOverAsync), ClusterSpec.FailOver)),
+        new("/v1/cluster/drain", Post(Audited.As("node.drain", NodeDuty.DrainAsync), ClusterSpec.Drain)),
+        new("/v1/cluster/undrain", Post(Audited.As("node.undrain", NodeDuty.UndrainAsync), ClusterSpec.Undrain)),
+        new("/v1/node", Get(NodeView.AnswerAsync, NodeSpec.Get)) { ToRead = Right.Monitor },
+        new("/v1/node/log", Get(NodeView.AnswerLogAsync, NodeSpec.GetLog)) { ToRead = Right.Monitor },
+        new("/livez", Get(HealthPages.AnswerLiveAsync, NodeSpec.GetLive)) { ToRead = Right.None },
+        new("/readyz", Get(HealthPages.AnswerReadyAsync, NodeSpec.GetReady)) { ToRead = Right.None },
+        new("/metrics", Get(MetricsPage.AnswerAsync, NodeSpec.GetMetrics)) { ToRead = Right.Monitor },
+        new("/ui", Get(ConsoleFile.AnswerAsync, ConsoleSpec.GetPage)) { ToRead = Right.None },
+        new("/openapi.json", Get(OpenApiPage.AnswerAsync, OpenApiPage.Describe)) { ToRead = Right.None },
     ];
 
     public static IEnumerable<Route> All => [_row, _rows, _table, _tableRows, _tableRow, _tableCopies, .. _fixed, _lease, _lock, _token, _site, _siteChanges, _member, _problem, _console];

@@ -71,7 +71,7 @@ public sealed partial class AccessTests : IDisposable
         Assert.Equal(_needed.Keys.Concat(_needed.Keys.Where(key => key.StartsWith("GET ", StringComparison.Ordinal) && key is not ("GET /v1/snapshot" or "GET /v1/sites/{name}/changes")).Select(key => $"HEAD {key[4..]}")).Order(), routed.Order());
         foreach (var route in Routes.All)
         {
-            foreach (var (verb, _) in route.Verbs)
+            foreach (var verb in route.Verbs.Select(each => each.Verb))
             {
                 var rank = Array.IndexOf(_ranks, _needed[$"{(verb == "HEAD" ? "GET" : verb)} {route.Path}"]);
                 for (var has = 0; has < rank; has++)

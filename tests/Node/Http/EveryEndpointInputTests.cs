@@ -1,5 +1,4 @@
 using System.Text.Json;
-using RaftCluster.Tests.Architecture;
 
 namespace RaftCluster.Tests.Node.Http;
 
@@ -189,8 +188,7 @@ public sealed class EveryEndpointInputTests
         ("POST", "/v1/batch?all=true", [], _batch, "all"),
     ];
 
-    private static JsonElement Document { get; } =
-        JsonDocument.Parse(File.ReadAllText(Path.Combine(Repository.Root, "src/Node/Http/openapi.json"))).RootElement;
+    private static JsonElement Document => ApiDocument.Root;
 
     /// <summary>Every operation, as <c>PUT /v1/kv/{key}</c>.</summary>
     public static TheoryData<string> Operations =>

@@ -1,6 +1,9 @@
 using System.Text.Json;
+using RaftCluster.Node;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Http;
+using RaftCluster.Node.Http.OpenApi;
+using RaftCluster.Tests.Architecture;
 
 namespace RaftCluster.Tests.Node.Http;
 
@@ -8,9 +11,9 @@ namespace RaftCluster.Tests.Node.Http;
 public sealed class OpenApiTests
 {
     [Fact]
-    public async Task It_has_every_route_and_verb_and_no_other()
+    public void It_has_every_route_and_verb_and_no_other()
     {
-        var document = await DocumentAsync();
+        var document = ApiDocument.Root;
         var written = document.GetProperty("paths").EnumerateObject()
             .SelectMany(path => path.Value.EnumerateObject()
                 .Where(verb => verb.Name != "parameters")
@@ -21,9 +24,9 @@ public sealed class OpenApiTests
     }
 
     [Fact]
-    public async Task It_has_every_problem_and_no_other()
+    public void It_has_every_problem_and_no_other()
     {
-        var document = await DocumentAsync();
+        var document = ApiDocument.Root;
         var written = document.GetProperty("components").GetProperty("schemas").GetProperty("Problem")
             .GetProperty("properties").GetProperty("code").GetProperty("enum").EnumerateArray().Select(code => code.GetString()!);
 
@@ -33,15 +36,15 @@ public sealed class OpenApiTests
     }
 
     [Fact]
-    public async Task A_client_can_be_made_of_it_for_no_parameter_is_there_twice()
+    public void A_client_can_be_made_of_it_for_no_parameter_is_there_twice()
     {
-        var document = await DocumentAsync();
+        var document = ApiDocument.Root;
         foreach (var path in document.GetProperty("paths").EnumerateObject())
         {
             foreach (var place in path.Value.EnumerateObject().Select(member => member.Name == "parameters" ? member.Value
                 : member.Value.TryGetProperty("parameters", out var own) ? own : default).Where(list => list.ValueKind == JsonValueKind.Array))
             {
-                var names = place.EnumerateArray().Select(parameter => Resolve(document, parameter))
+                var names = place.EnumerateArray().Select(parameter => ApiDocument.Resolve(parameter))
                     .Select(parameter => $"{parameter.GetProperty("in")} {parameter.GetProperty("name")}").ToList();
                 Assert.True(names.Distinct().Count() == names.Count, $"{path.Name}: {string.Join(", ", names)}");
             }
@@ -57,14 +60,14 @@ public sealed class OpenApiTests
     }
 
     [Fact]
-    public async Task It_has_every_request_header_and_every_parameter_of_a_range()
+    public void It_has_every_request_header_and_every_parameter_of_a_range()
     {
-        var document = await DocumentAsync();
+        var document = ApiDocument.Root;
         var headers = document.GetProperty("components").GetProperty("parameters").EnumerateObject()
             .Where(parameter => parameter.Value.GetProperty("in").GetString() == "header")
             .Select(parameter => parameter.Value.GetProperty("name").GetString()!);
         var range = document.GetProperty("paths").GetProperty("/v1/kv").GetProperty("get").GetProperty("parameters").EnumerateArray()
-            .Select(parameter => Resolve(document, parameter))
+            .Select(parameter => ApiDocument.Resolve(parameter))
             .Where(parameter => parameter.GetProperty("in").GetString() == "query")
             .Select(parameter => parameter.GetProperty("name").GetString()!);
 
@@ -73,27 +76,27 @@ public sealed class OpenApiTests
     }
 
     [Fact]
-    public async Task Every_reference_in_it_leads_somewhere()
+    public void Every_reference_in_it_leads_somewhere()
     {
-        var document = await DocumentAsync();
+        var document = ApiDocument.Root;
         var references = new List<string>();
         Collect(document, references);
 
         Assert.NotEmpty(references);
-        Assert.All(references, reference => Resolve(document, reference));
+        Assert.All(references, reference => ApiDocument.Find(reference));
     }
 
     [Fact]
-    public async Task Every_answer_in_it_has_the_headers_that_every_answer_carries()
+    public void Every_answer_in_it_has_the_headers_that_every_answer_carries()
     {
-        var document = await DocumentAsync();
+        var document = ApiDocument.Root;
         foreach (var path in document.GetProperty("paths").EnumerateObject())
         {
             foreach (var verb in path.Value.EnumerateObject().Where(verb => verb.Name != "parameters"))
             {
                 foreach (var answer in verb.Value.GetProperty("responses").EnumerateObject())
                 {
-                    var headers = Resolve(document, answer.Value).GetProperty("headers");
+                    var headers = ApiDocument.Resolve(answer.Value).GetProperty("headers");
                     Assert.True(headers.TryGetProperty("Raft-Session", out _), $"{verb.Name} {path.Name} {answer.Name}");
                 }
             }
@@ -112,19 +115,76 @@ public sealed class OpenApiTests
         }
     }
 
-    private static async Task<JsonElement> DocumentAsync()
+    [Fact]
+    public async Task Node_serves_what_the_command_prints()
     {
         await using var node = await TestNode.LeaderAsync();
+        using var printed = new MemoryStream();
+
         var answer = await node.GetAsync("/openapi.json");
-        Assert.Equal("3.1.0", answer.Json.GetProperty("openapi").GetString());
-        return answer.Json;
+
+        Assert.Equal(0, OpenApiCommand.Run([], printed, TextWriter.Null));
+        Assert.Equal(printed.ToArray(), answer.Bytes);
+        Assert.Equal(("application/json", "3.1.0"), (answer["Content-Type"], answer.Json.GetProperty("openapi").GetString()));
     }
 
-    private static JsonElement Resolve(JsonElement document, JsonElement element) =>
-        element.TryGetProperty("$ref", out var reference) ? Resolve(document, reference.GetString()!) : element;
+    [Fact]
+    public void Command_with_an_argument_is_refused()
+    {
+        using var error = new StringWriter();
 
-    private static JsonElement Resolve(JsonElement document, string reference) =>
-        reference.Split('/').Skip(1).Aggregate(document, (at, name) => at.GetProperty(name));
+        Assert.Equal(ExitCode.Usage, OpenApiCommand.Run(["api.json"], Stream.Null, error));
+        Assert.Contains("standard output", error.ToString(), StringComparison.Ordinal);
+    }
+
+    /// <summary>Generated clients depend on every word of the golden file: a change may add words, and takes none away.</summary>
+    [Fact]
+    public void Routes_parameters_and_statuses_are_those_that_clients_know()
+    {
+        var lines = ApiDocument.Operations.Select(operation => string.Join(
+            " | ",
+            $"{operation.Path} {operation.Verb} {operation.Json.GetProperty("operationId")}",
+            string.Join(' ', operation.Json.GetProperty("parameters").EnumerateArray().Select(ApiDocument.Resolve)
+                .Select(parameter => $"{(parameter.GetProperty("in").ValueEquals("query") ? "?" : "")}{parameter.GetProperty("name")}")),
+            string.Join(' ', operation.Json.GetProperty("responses").EnumerateObject().Select(response => response.Name))))
+            .Order(StringComparer.Ordinal).ToArray();
+        var golden = Path.Combine(Repository.Root, "tests/Node/Http/golden/endpoints.txt");
+        if (Environment.GetEnvironmentVariable("RAFT_REWRITE_GOLDEN") == "1")
+        {
+            File.WriteAllLines(golden, lines);
+        }
+
+        Assert.Equal(File.ReadAllLines(golden), lines);
+    }
+
+    [Fact]
+    public void Every_problem_is_named_by_some_operation()
+    {
+        var named = ApiDocument.Operations.SelectMany(operation => operation.Json.GetProperty("responses").EnumerateObject())
+            .SelectMany(response => ApiDocument.CodesOf(response.Value));
+
+        Assert.Empty(Enum.GetValues<ProblemCode>().Select(code => Statuses.Text(code).Code).Except(named));
+    }
+
+    [Fact]
+    public void Description_that_does_not_fit_its_route_is_refused()
+    {
+        var spec = new EndpointSpec("getThing", "A thing.") { Responses = [] };
+        var limit = Parameter.InQuery("limit", Schema.Int, "The most things.");
+        var twins = Schema.OneOf(Schema.Named("Thing", Schema.Int), Schema.Named("Thing", Schema.Text));
+
+        Assert.Equal("GET /things/{id}: its InPath parameters are not those of the path", Refusal("/things/{id}", spec));
+        Assert.Equal("GET /things: a parameter is there twice", Refusal("/things", spec with { Parameters = [limit, limit] }));
+        Assert.Equal("HEAD /things: the id getThing is taken", Refusal("/things", spec with { HeadId = spec.Id }));
+        Assert.Equal("two schemas are named Thing", Refusal("/things", spec with { Body = Body.Json(twins) }));
+
+        static string Refusal(string path, EndpointSpec spec)
+        {
+            // Routes are numbered as they are made, and the real ones must come first.
+            var handler = Routes.Changes.Verbs[0].Answer;
+            return Assert.Throws<InvalidOperationException>(() => OpenApiDocument.Generate([new(path, RouteVerb.Get(handler, () => spec))])).Message;
+        }
+    }
 
     private static void Collect(JsonElement element, List<string> references)
     {

@@ -1,0 +1,85 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Http.OpenApi;
+using static RaftCluster.Node.Api.ProblemCode;
+using static RaftCluster.Node.Http.OpenApi.Parameter;
+using static RaftCluster.Node.Http.OpenApi.Schema;
+
+namespace RaftCluster.Node.Http.Feeds;
+
+/// <summary>Describes <c>/v1/changes</c>.</summary>
+internal static class FeedSpec
+{
+    private static readonly Schema _row = AnyObject.OrNull()
+        .Described(
+            "null for none; the row itself for a JSON row of a table; otherwise its "
+            + "value and content type. null also where it was dropped from the history.");
+
+    private static readonly Schema _change = Named("Change", ObjectOf(
+        Required("op", Words("insert", "update", "delete", "snapshot")),
+        Required("table", Text),
+        Required("key", Text),
+        CommonSpec.Key64,
+        Required("before", _row),
+        Required("after", _row),
+        Optional("lease", Long, "The lease that the row is attached to, if it is."),
+        CommonSpec.AsText("lease"),
+        Optional("revision", Long, "With snapshot: the revision of the row's last change.")));
+
+    private static readonly Schema _changeEvent = Named("ChangeEvent", ObjectOf(
+        Required("revision", Long),
+        Required("term", Long),
+        Required("index", Long),
+        Required("at", Timestamp, "When a leader took the transaction up."),
+        Required("changes", ArrayOf(_change))));
+
+    private static readonly Schema _changeBatch = Named("ChangeBatch", ObjectOf(
+        Required("events", ArrayOf(_changeEvent)),
+        Required("next", Long, "Where the next batch begins.")));
+
+    public static EndpointSpec Follow() => new("followChanges", "Follows what each transaction did to which row.")
+    {
+        Parameters =
+        [
+            InQuery(
+                "from",
+                Amount,
+                "The first revision; one in the future is waited for. 0: every row as it is now first, then "
+                + "every change behind that. Without it and Last-Event-ID, the feed begins with the next change."),
+            InHeader(
+                HeaderNames.LastEventId,
+                Text.Matching("^[0-9]+(@[0-9]+-[0-9a-f]{8})?$"),
+                "The id of the last event that was seen: the feed goes on behind it, whatever from says. One "
+                + "of another history is refused: after a backup was restored, ids are of the new epoch."),
+            InQuery("table", Text, "Only changes of this table; kv is the table of /v1/kv."),
+            InQuery("prefix", Text, "Only changes of keys that begin so."),
+            InQuery(
+                "op",
+                Text.Examples("insert,update"),
+                "Only these kinds of changes, comma separated. The rows of from=0 come in any case."),
+            InHeader(
+                "Accept",
+                Text,
+                "text/event-stream (default), application/x-ndjson: a feed without an end. "
+                + "application/json: one batch, of the events that are there or that come within the wait."),
+            .. RequestHeaders.OfNode,
+        ],
+        Responses =
+        [
+            new(
+                200,
+                "Every event is one transaction, whole but for the changes that the filters leave out, in the order "
+                + "of revisions, from this node's own history. Server-Sent Events: event change with the revision as "
+                + "its id (and, from epoch 2 on, with a mark of the history behind it); progress, at least every 10 s, "
+                + "with the revision that the feed has come to; closed, when the reader does not keep up or the node "
+                + "stops, with next, the revision to go on from; error, with a problem, when what comes next was "
+                + "compacted. Lines: the data alone; that of progress and closed names itself in a member event.",
+                Body.Of(Text, "text/event-stream").OrLinesOf(_changeEvent).Or(Body.Json(_changeBatch))),
+            new(
+                204,
+                "Nothing came within the wait (application/json only).",
+                null,
+                new Header(HeaderNames.Next, Long, "Where the next batch begins.")) { IsOfGetOnly = true },
+        ],
+        Problems = [Compacted, NotCaughtUp, Overloaded],
+    };
+}

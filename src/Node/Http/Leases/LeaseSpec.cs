@@ -1,0 +1,79 @@
+using RaftCluster.Node.Http.OpenApi;
+using RaftCluster.StateMachine.Leases;
+using static RaftCluster.Node.Api.ProblemCode;
+using static RaftCluster.Node.Http.OpenApi.Parameter;
+using static RaftCluster.Node.Http.OpenApi.ResponseHeaders;
+using static RaftCluster.Node.Http.OpenApi.Schema;
+
+namespace RaftCluster.Node.Http.Leases;
+
+/// <summary>Describes <c>/v1/leases</c>.</summary>
+internal static class LeaseSpec
+{
+    private static readonly Parameter _id = InPath("id", Long, "The lease's id.");
+
+    private static readonly Schema _lease = Named("Lease", ObjectOf(
+        Required("id", Long),
+        CommonSpec.AsText("id"),
+        Required("ttl", Period),
+        Required("revision", Long)));
+
+    private static readonly Schema _leaseKept = Named("LeaseKept", ObjectOf(
+        Required("id", Long),
+        CommonSpec.AsText("id"),
+        Required("ttl", Period),
+        Required("remainingMs", Long)));
+
+    private static readonly Schema _leaseState = Named("LeaseState", ObjectOf(
+        Required("id", Long),
+        CommonSpec.AsText("id"),
+        Required("ttl", Period),
+        Required("remainingMs", Long),
+        Optional("owner", Text),
+        Required("rows", ArrayOf(ObjectOf(Required("table", Text), Required("key", Text), CommonSpec.Key64))),
+        Required("locks", ArrayOf(Text)),
+        Required("more", Bool, "Whether there are more than the 1,000 that are listed.")));
+
+    private static readonly Schema _leaseEnded = Named("LeaseEnded", ObjectOf(
+        Required("revision", Long),
+        Required("deleted", Exactly(true)),
+        Required("rows", Long, "How many rows went with it.")));
+
+    public static EndpointSpec Grant() => new(
+        "grantLease", "Makes a lease: rows put on it, and locks taken with it, last as long as somebody keeps it alive.")
+    {
+        Parameters = RequestHeaders.OfWrites,
+        Body = Body.Json(ObjectOf(
+            Required("ttl", Period, $"How long it lasts without a keep-alive: {CommonSpec.TtlRange}."),
+            Optional("owner", Text, $"For people to read: up to {LeaseRecord.MaximumOwnerLength} bytes."))),
+        Responses = [new(201, "The lease; its id is the revision that made it.", Body.Json(_lease), Location, Replayed)],
+        Problems = [DiskFull],
+    };
+
+    public static EndpointSpec Get() => new("readLease", "Tells what is left of a lease and what is on it; the leader answers.")
+    {
+        Parameters = [_id, .. RequestHeaders.OfLeader],
+        Responses = [new(200, "The lease.", Body.Json(_leaseState)) { IsTypedForHead = true }],
+        Problems = [LeaseAbsent, CommitTimeout],
+    };
+
+    public static EndpointSpec Keep() => new(
+        "keepLease",
+        "A keep-alive: the lease has a full term from before the request reached "
+        + "the leader, which proves that it leads by a round begun after that.")
+    {
+        Description = "It is not logged.",
+        Parameters = [_id, .. RequestHeaders.OfLeader],
+        Responses = [new(200, "It lives on.", Body.Json(_leaseKept))],
+        Problems = [LeaseAbsent, CommitTimeout],
+    };
+
+    public static EndpointSpec End() => new(
+        "endLease",
+        "Ends a lease: its rows are removed, the locks it held pass on, the places it kept in queues are given up; all in one revision.")
+    {
+        Parameters = [_id, .. RequestHeaders.OfWrites],
+        Responses = [new(200, "It has ended.", Body.Json(_leaseEnded), Replayed)],
+        Problems = [LeaseAbsent],
+    };
+}

@@ -1,0 +1,24 @@
+namespace RaftCluster.Node.Http.OpenApi;
+
+/// <summary>A JSON object of the document. A member that is null is left out.</summary>
+internal sealed class Map : OrderedDictionary<string, object?>
+{
+    public Map()
+    {
+    }
+
+    public Map(IEnumerable<KeyValuePair<string, object?>> members)
+        : base(members)
+    {
+    }
+
+    /// <summary>Makes a member of each item, and throws when a name comes twice.</summary>
+    public static Map Of<T>(IEnumerable<T> items, Func<T, string> name, Func<T, object?> value) =>
+        new(items.Select(item => KeyValuePair.Create(name(item), value(item))));
+}
+
+/// <summary>The value of a <c>$ref</c>: a part that stands once, under <c>components</c>.</summary>
+internal sealed record Component(string Section, string Name, Map Content)
+{
+    public Map Reference(string? description = null) => new() { ["$ref"] = this, ["description"] = description };
+}

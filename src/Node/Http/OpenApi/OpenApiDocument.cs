@@ -1,0 +1,126 @@
+using RaftCluster.Node.Api;
+
+namespace RaftCluster.Node.Http.OpenApi;
+
+/// <summary>Generates the OpenAPI document. The build runs this too, so a description that does not fit its route fails the build.</summary>
+internal static class OpenApiDocument
+{
+    private const string Introduction =
+        "A replicated row store. Any node takes any request: a follower forwards a write to the leader, and answers a read itself "
+        + "once its own copy is fresh enough.\n\n"
+        + "Every request header that begins with Raft-, and If-Match, If-None-Match and Idempotency-Key, may also be a query parameter: "
+        + "the name in lower case, without Raft-. Stated in both ways, a value that is not known, a parameter that the resource does "
+        + "not have, or a Raft- header that nobody knows: each is 400 and names the field. In query parameters + is a space.\n\n"
+        + "An answer that the leader gave for another node carries the leader's headers, but Raft-Node and Raft-Role are of the node "
+        + "that the client talks to.\n\n"
+        + "A request that is no HTTP (a malformed request line or header, NUL in the path) is answered 400, 414 or 431 by the server "
+        + "underneath, without a body.";
+
+    /// <summary>The document of these routes, as JSON.</summary>
+    public static byte[] Generate(IEnumerable<Route> routes)
+    {
+        var ids = new HashSet<string>();
+        var document = new Map
+        {
+            ["openapi"] = "3.1.0",
+            ["info"] = new Map
+            {
+                ["title"] = "RaftCluster",
+                ["version"] = "1",
+                ["description"] = Introduction,
+                ["license"] = new Map { ["name"] = "MIT", ["identifier"] = "MIT" },
+            },
+            ["servers"] = new Map[] { new() { ["url"] = "/" } },
+            ["security"] = new Map[] { new() { ["token"] = Array.Empty<string>() }, [] },
+            ["paths"] = Map.Of(routes, route => route.Path, route => DescribePath(route, ids)),
+        };
+        var token = new Map
+        {
+            ["type"] = "http",
+            ["scheme"] = "bearer",
+            ["description"] = "A token, where nodes were started with --admin-token-file. Nobody needs one elsewhere.",
+        };
+        return DocumentWriter.Write(document, new() { ["securitySchemes"] = new Map { ["token"] = token } });
+    }
+
+    private static Map DescribePath(Route route, HashSet<string> ids)
+    {
+        var parts = route.Path.Split('/').Where(part => part.StartsWith('{')).Select(part => part[1..^1]);
+        var path = new Map();
+        foreach (var verb in route.Verbs)
+        {
+            var spec = verb.IsHead ? ForHead(verb.Describe()) : verb.Describe();
+            var inPath = Array.FindAll(spec.Parameters, parameter => parameter.IsInPath);
+            var fault = !ids.Add(spec.Id) ? $"the id {spec.Id} is taken"
+                : !parts.SequenceEqual(inPath.Select(parameter => parameter.Name)) ? "its InPath parameters are not those of the path"
+                : spec.Parameters.DistinctBy(parameter => $"{parameter.Place} {parameter.Name}").Count() < spec.Parameters.Length ? "a parameter is there twice"
+                : null;
+            if (fault is not null)
+            {
+                throw new InvalidOperationException($"{verb.Verb} {route.Path}: {fault}");
+            }
+
+            path["parameters"] = inPath.Length == 0 ? null : Array.ConvertAll(inPath, parameter => parameter.ToMap());
+            path.Add(verb.Verb.ToLowerInvariant(), DescribeVerb(route, verb, spec));
+        }
+
+        return path;
+    }
+
+    private static EndpointSpec ForHead(EndpointSpec get) => get with
+    {
+        Id = get.HeadId,
+        Summary = $"{get.Summary} The headers alone.",
+        Responses = Array.FindAll(get.Responses, response => !response.IsOfGetOnly),
+    };
+
+    private static Map DescribeVerb(Route route, RouteVerb verb, EndpointSpec spec)
+    {
+        var right = verb.IsHead || HttpMethods.IsGet(verb.Verb) ? route.ToRead : route.ToWrite;
+        List<Response> responses = [.. spec.Responses, .. ProblemSpec.Responses(ProblemsOf(verb, spec, right))];
+        if (spec.Parameters.Contains(RequestHeaders.Forward))
+        {
+            responses.Add(CommonSpec.Redirect);
+        }
+
+        return new()
+        {
+            ["operationId"] = spec.Id,
+            ["summary"] = spec.Summary,
+            ["description"] = right == Right.None ? spec.Description : $"{spec.Description}\n\n{DescribeRight(route, right)}".TrimStart(),
+            ["security"] = right == Right.None ? new Map[] { [] } : null,
+            ["parameters"] = spec.Parameters.Where(parameter => !parameter.IsInPath).Select(parameter => parameter.ToMap()).ToArray(),
+            ["requestBody"] = spec.Body?.ToMap(),
+            ["responses"] = Map.Of(responses.OrderBy(response => response.Status), response => $"{response.Status}", response => response.ToMap(verb.IsHead)),
+        };
+    }
+
+    private static string DescribeRight(Route route, Right right) =>
+        $"A token needs at least the role {Rights.Text(right)}."
+        + (route.ForSites is null ? "" : " A site's token is good for the tables that are shared with that site.");
+
+    private static HashSet<ProblemCode> ProblemsOf(RouteVerb verb, EndpointSpec spec, Right right)
+    {
+        HashSet<ProblemCode> problems =
+        [
+            ProblemCode.Malformed, ProblemCode.MethodNotAllowed, ProblemCode.Internal,
+            .. spec.Problems, .. spec.Parameters.SelectMany(parameter => parameter.Problems),
+        ];
+        if (right != Right.None)
+        {
+            problems.UnionWith([ProblemCode.Unauthenticated, ProblemCode.Forbidden, ProblemCode.ForeignOrigin]);
+        }
+
+        if (spec.Body is not null)
+        {
+            problems.UnionWith([ProblemCode.RequestTimeout, ProblemCode.TooLarge, ProblemCode.UnsupportedMediaType]);
+        }
+
+        if (Audited.NameOf(verb.Answer) is not null)
+        {
+            problems.Add(ProblemCode.AuditFailed);
+        }
+
+        return problems;
+    }
+}

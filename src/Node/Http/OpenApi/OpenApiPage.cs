@@ -1,0 +1,28 @@
+namespace RaftCluster.Node.Http.OpenApi;
+
+/// <summary><c>GET /openapi.json</c>.</summary>
+internal static class OpenApiPage
+{
+    // The first request pays for it, not the start. The thread that reads a request may serve other connections too.
+    private static readonly Lazy<Task<byte[]>> _document = new(() => Task.Run(() => OpenApiDocument.Generate(Routes.All)));
+
+    /// <summary>Answers the request.</summary>
+    public static async ValueTask AnswerAsync(Call call)
+    {
+        if (call.Query.RefuseRest() is { } problem)
+        {
+            await call.RefuseAsync(problem);
+            return;
+        }
+
+        var document = await _document.Value;
+        call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
+        call.Response.ContentType = "application/json";
+        await call.EndAsync(document);
+    }
+
+    public static EndpointSpec Describe() => new("getOpenApi", "This document.")
+    {
+        Responses = [new(200, "OpenAPI 3.1.", Body.Json(Schema.AnyObject))],
+    };
+}

@@ -1,0 +1,39 @@
+using RaftCluster.Node.Api;
+
+namespace RaftCluster.Node.Http.OpenApi;
+
+/// <summary>A part of the path, a query parameter or a header of a request.</summary>
+internal sealed record Parameter(string Place, string Name, Schema Schema, string Description)
+{
+    public bool IsRequired { get; init; }
+
+    public bool MayBeEmpty { get; init; }
+
+    public bool IsInPath => Place == "path";
+
+    /// <summary>The problems that every endpoint with this parameter can answer with.</summary>
+    public ProblemCode[] Problems { get; init; } = [];
+
+    private Component? Shared { get; init; }
+
+    public static Parameter InPath(string name, Schema schema, string description) => new("path", name, schema, description) { IsRequired = true };
+
+    public static Parameter InQuery(string name, Schema schema, string description) => new("query", name, schema, description);
+
+    public static Parameter InHeader(string name, Schema schema, string description) => new("header", name, schema, description);
+
+    public Parameter Causing(params ProblemCode[] problems) => this with { Problems = problems };
+
+    /// <summary>Has the document state it once, under this name.</summary>
+    public Parameter SharedAs(string name) => this with { Shared = new("parameters", name, ToMap()) };
+
+    public Map ToMap() => Shared?.Reference() ?? new()
+    {
+        ["name"] = Name,
+        ["in"] = Place,
+        ["required"] = IsRequired ? true : null,
+        ["allowEmptyValue"] = MayBeEmpty ? true : null,
+        ["description"] = Description,
+        ["schema"] = Schema,
+    };
+}

@@ -1,0 +1,138 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consistency;
+using static RaftCluster.Node.Api.ProblemCode;
+using static RaftCluster.Node.Http.OpenApi.Schema;
+
+namespace RaftCluster.Node.Http.OpenApi;
+
+/// <summary>Describes the headers of requests, each with the problems that come with it.</summary>
+internal static class RequestHeaders
+{
+    private static readonly Schema _copies = OneOf(Int.AtLeast(1), Words("majority", "quorum", "all"));
+
+    public static readonly Parameter Consistency = Term(
+        HeaderNames.Consistency, WordsOf<ReadConsistency>().Default("linearizable"), "How fresh a read must be.", NoLeader, NotCaughtUp);
+
+    public static readonly Parameter Session = Term(
+        HeaderNames.Session,
+        Text,
+        "The token of the last answer. With Raft-Consistency: session the node waits until it "
+        + "has applied what the session saw; without a token such a read is served at once. A "
+        + "malformed token, or one of another cluster or epoch, is 400 on every request.");
+
+    public static readonly Parameter MaxStaleness = Term(
+        HeaderNames.MaxStaleness,
+        Period.Examples("500ms", "5s"),
+        "With Raft-Consistency: bounded, how far behind the leader the answer may be; required there, and 400 with session or local.");
+
+    public static readonly Parameter Wait = Term(
+        HeaderNames.Wait,
+        Period.Examples("500ms", "5s").Default("5s"),
+        "How long the node may wait to become fresh enough, to find a leader, "
+        + $"or to commit; at most {Duration.Format(RequestTerms.LongestWait)}.");
+
+    public static readonly Parameter Fallback = Term(
+        HeaderNames.Fallback,
+        Words("leader", "fail").Default("leader"),
+        "A node that can't become fresh in time can let the leader answer (it tries by "
+        + "itself for half of the wait, at most a second, first), or answer 503 not-caught-up.");
+
+    public static readonly Parameter Durability = Term(
+        HeaderNames.Durability,
+        WordsOf<Durability>(Statuses.Text).Default("quorum"),
+        "When a write is answered: quorum, when a majority has it on disk; all, when every voter has (504 durability-timeout "
+        + "with outcome applied when that does not happen in time); leader, when the leader has (202, and it may be lost).",
+        Overloaded, CommitTimeout, DurabilityTimeout);
+
+    public static readonly Parameter Forward = Term(
+        HeaderNames.Forward,
+        Words("never"),
+        "never: a node that would forward the request answers 307 with the leader's address instead.",
+        NoLeader);
+
+    public static readonly Parameter IfMatch = Term(
+        HeaderNames.IfMatch,
+        Text.Examples("\"42\"", "*"),
+        "A list of entity tags, or *: only if the row's ETag is one of them, or "
+        + "the row exists. Weak tags never match. Not together with If-None-Match.",
+        PreconditionFailed);
+
+    public static readonly Parameter IfNoneMatch = Term(
+        HeaderNames.IfNoneMatch,
+        Text.Examples("\"42\"", "*"),
+        "A list of entity tags, or *: only if the row's ETag is none of them, or the row "
+        + "does not exist. Weak tags match like strong ones. Not together with If-Match.");
+
+    public static readonly Parameter Fence = Term(
+        HeaderNames.Fence,
+        Text.Examples("jobs;17"),
+        "Locks that the writer holds: a lock's name, percent-encoded as in a path, and its fence, as in jobs;17; several with "
+        + "commas, or the header again. Checked when the write is applied: a lock that is not held with that fence is 412 fenced, "
+        + "and so is a write to keys that a lock guards without its fence. As a parameter it may be stated again and again.",
+        Fenced);
+
+    public static readonly Parameter IdempotencyKey = Term(
+        HeaderNames.IdempotencyKey,
+        Text.Matching("^[ -~]+$").Between(1, 128),
+        "A name for this write, of ASCII: its outcome is kept with the rows, also a refusal, and the same "
+        + "write sent again is answered with it (Raft-Replayed: true), whoever leads by then (a repeated "
+        + "request for a lock gets the lock's present state); another write under the same name is 422. Kept "
+        + "for 24 h and for the newest 2,000,000 of them, if the node's options don't say otherwise.",
+        IdempotencyKeyReused);
+
+    public static readonly Parameter W = Term(
+        HeaderNames.W,
+        _copies,
+        "Of a table without a leader: how many disks must have a write before the answer. "
+        + "A majority of the copies when neither the request nor the table says otherwise.",
+        TooFewCopies, CopiesTimeout);
+
+    public static readonly Parameter R = Term(
+        HeaderNames.R,
+        _copies,
+        "Of a table without a leader: how many copies must answer a read. "
+        + "A majority when neither the request nor the table says otherwise.",
+        TooFewCopies);
+
+    public static readonly Parameter Sloppy = Term(
+        HeaderNames.Sloppy,
+        Words("true", "false"),
+        "Of a table without a leader: whether fewer copies are enough when the others "
+        + "are out of reach, one at least. Raft-Copies tells how many there were.");
+
+    public static readonly Parameter Resolve = Term(
+        HeaderNames.Resolve,
+        Text,
+        "Of a table without a leader that keeps conflicting versions: the context of a "
+        + "read. The write replaces the versions which that read showed, and nothing else.",
+        ConflictOpen, TooManyVersions);
+
+    public static readonly Parameter Site = Term(
+        HeaderNames.Site,
+        WordsOf<SiteTerm>(),
+        "Of a shared table whose rows are each written at one site: whether that site answers (home), or "
+        + "the one that was asked (here). Writes go home, and reads are answered here, unless it is stated.",
+        NotHome);
+
+    /// <summary>Those of a read that any node answers once it is fresh enough.</summary>
+    public static readonly Parameter[] OfReads = [Consistency, Session, MaxStaleness, Wait, Fallback, Forward];
+
+    /// <summary>Those of a write that goes through the log.</summary>
+    public static readonly Parameter[] OfWrites = [Session, Wait, Durability, Forward, Fence, IdempotencyKey];
+
+    /// <summary>Those of a request that the leader answers.</summary>
+    public static readonly Parameter[] OfLeader = [Session, Wait, Forward];
+
+    /// <summary>Those of a request that the asked node sees to.</summary>
+    public static readonly Parameter[] OfNode = [Session, Wait];
+
+    /// <summary>Those that compare entity tags.</summary>
+    public static readonly Parameter[] Conditions = [IfMatch, IfNoneMatch];
+
+    private static Parameter Term(string header, Schema schema, string description, params ProblemCode[] problems) => Parameter
+        .InHeader(header, schema, $"{description} Also the parameter {RequestTermNames.ParameterOf(header)}.")
+        .Causing(problems)
+        .SharedAs(RequestTermNames.Headers[header].ToString());
+}

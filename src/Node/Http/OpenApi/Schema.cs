@@ -1,0 +1,117 @@
+using System.Text.Json;
+
+namespace RaftCluster.Node.Http.OpenApi;
+
+/// <summary>A member of a JSON object.</summary>
+internal sealed record Field(string Name, Schema Schema, bool IsRequired);
+
+/// <summary>A JSON Schema. Each method returns a new one, so schemas can be shared.</summary>
+internal sealed class Schema
+{
+    private Schema(Map keywords) => Keywords = keywords;
+
+    public static Schema Any { get; } = new([]);
+
+    public static Schema AnyObject { get; } = Any.With("type", "object");
+
+    public static Schema Bool { get; } = Any.With("type", "boolean");
+
+    public static Schema Number { get; } = Any.With("type", "number");
+
+    public static Schema Int { get; } = Any.With("type", "integer");
+
+    public static Schema Long { get; } = Int.With("format", "int64");
+
+    public static Schema Amount { get; } = Long.AtLeast(0);
+
+    public static Schema Text { get; } = Any.With("type", "string");
+
+    public static Schema Timestamp { get; } = Text.With("format", "date-time");
+
+    public static Schema Url { get; } = Text.With("format", "uri");
+
+    public static Schema RelativeUrl { get; } = Text.With("format", "uri-reference");
+
+    public static Schema Binary { get; } = Text.With("format", "binary");
+
+    /// <summary>Base64 that generated clients decode.</summary>
+    public static Schema Base64 { get; } = Text.With("format", "byte");
+
+    /// <summary>Base64 that generated clients leave as text.</summary>
+    public static Schema Base64Text { get; } = Text.With("contentEncoding", "base64");
+
+    /// <summary>A length of time, as <c>500ms</c>.</summary>
+    public static Schema Period { get; } = Text.Matching(@"^[0-9]+(\.[0-9]+)?(ms|s|m|h|d)$");
+
+    /// <summary>The name of a node, a token or a site.</summary>
+    public static Schema Identifier { get; } = Text.Matching("^[A-Za-z0-9_.-]{1,64}$");
+
+    public Map Keywords { get; }
+
+    public static Schema Hex(int digits) => Text.Matching($"^[0-9a-f]{{{digits}}}$");
+
+    public static Schema Exactly(object value) => Any.With("const", value);
+
+    public static Schema Words(params IEnumerable<string> words) => Text.With("enum", words);
+
+    /// <summary>All values of an enum, as <paramref name="word"/> writes them; in kebab case without it.</summary>
+    public static Schema WordsOf<T>(Func<T, string>? word = null)
+        where T : struct, Enum =>
+        Words(Enum.GetValues<T>().Select(word ?? (value => JsonNamingPolicy.KebabCaseLower.ConvertName(value.ToString()))));
+
+    public static Schema ArrayOf(Schema item) => Any.With("type", "array").With("items", item);
+
+    public static Schema MapOf(Schema value) => AnyObject.With("additionalProperties", value);
+
+    public static Schema OneOf(params Schema[] choices) => Any.With("oneOf", choices);
+
+    public static Schema AnyOf(params Schema[] choices) => Any.With("anyOf", choices);
+
+    public static Schema AllOf(params Schema[] parts) => Any.With("allOf", parts);
+
+    public static Schema ObjectOf(params Field[] fields) => AnyObject
+        .With("properties", Map.Of(fields, field => field.Name, field => field.Schema))
+        .With("required", fields.Any(field => field.IsRequired) ? fields.Where(field => field.IsRequired).Select(field => field.Name) : null);
+
+    public static Field Required(string name, Schema schema, string? description = null) => new(name, schema.Described(description), true);
+
+    public static Field Optional(string name, Schema schema, string? description = null) => new(name, schema.Described(description), false);
+
+    /// <summary>A schema that the document states once. Generated clients call a type by this name, so it never changes.</summary>
+    public static Schema Named(string name, Schema schema) => Any.With("$ref", new Component("schemas", name, schema.Keywords));
+
+    public Schema Described(string? description) => With("description", description);
+
+    public Schema Default(object value) => With("default", value);
+
+    public Schema Examples(params object[] values) => With("examples", values);
+
+    public Schema Matching(string pattern) => With("pattern", pattern);
+
+    /// <summary>Bounds a number, or the length of a text, an array or an object.</summary>
+    public Schema AtLeast(int least) => With(Bound("min"), least);
+
+    /// <inheritdoc cref="AtLeast"/>
+    public Schema AtMost(int most) => With(Bound("max"), most);
+
+    /// <inheritdoc cref="AtLeast"/>
+    public Schema Between(int least, int most) => AtLeast(least).AtMost(most);
+
+    /// <summary>Allows no other members than its own.</summary>
+    public Schema Closed() => With("additionalProperties", false);
+
+    public Schema OrNull() => Keywords.GetValueOrDefault("type") is string type && !Keywords.ContainsKey("enum")
+        ? With("type", new[] { type, "null" })
+        : OneOf(this, Any.With("type", "null"));
+
+    private string Bound(string side) => Keywords["type"] switch
+    {
+        "integer" or "number" => side == "min" ? "minimum" : "maximum",
+        "string" => $"{side}Length",
+        "array" => $"{side}Items",
+        "object" => $"{side}Properties",
+        _ => throw new InvalidOperationException("a bound needs a number, a text, an array or an object: state it before OrNull"),
+    };
+
+    private Schema With(string keyword, object? value) => value is null ? this : new(new Map(Keywords) { [keyword] = value });
+}

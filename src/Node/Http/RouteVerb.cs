@@ -1,0 +1,25 @@
+using RaftCluster.Node.Http.OpenApi;
+
+namespace RaftCluster.Node.Http;
+
+/// <summary>One verb of a route.</summary>
+/// <param name="Verb">The HTTP method.</param>
+/// <param name="Answer">Its handler.</param>
+/// <param name="Describe">Makes its description. Only the OpenAPI document calls it, so a start does not pay for it.</param>
+/// <param name="HasHead">Whether the same handler answers HEAD.</param>
+internal sealed record RouteVerb(string Verb, Handler Answer, Func<EndpointSpec> Describe, bool HasHead = false)
+{
+    public bool IsHead => Verb == "HEAD";
+
+    public static RouteVerb Get(Handler answer, Func<EndpointSpec> describe) => new("GET", answer, describe, HasHead: true);
+
+    public static RouteVerb GetWithoutHead(Handler answer, Func<EndpointSpec> describe) => new("GET", answer, describe);
+
+    public static RouteVerb Put(Handler answer, Func<EndpointSpec> describe) => new("PUT", answer, describe);
+
+    public static RouteVerb Post(Handler answer, Func<EndpointSpec> describe) => new("POST", answer, describe);
+
+    public static RouteVerb Patch(Handler answer, Func<EndpointSpec> describe) => new("PATCH", answer, describe);
+
+    public static RouteVerb Delete(Handler answer, Func<EndpointSpec> describe) => new("DELETE", answer, describe);
+}

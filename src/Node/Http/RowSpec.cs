@@ -1,0 +1,170 @@
+using RaftCluster.Node.Http.OpenApi;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Leases;
+using static RaftCluster.Node.Api.ProblemCode;
+using static RaftCluster.Node.Http.OpenApi.Parameter;
+using static RaftCluster.Node.Http.OpenApi.ResponseHeaders;
+using static RaftCluster.Node.Http.OpenApi.Schema;
+
+namespace RaftCluster.Node.Http;
+
+/// <summary>Describes the requests for one row.</summary>
+internal static class RowSpec
+{
+    private static readonly Parameter _key = InPath(
+        "key",
+        Text.AtLeast(1),
+        $"1 to {FieldLimits.MaximumKeyLength:N0} bytes of UTF-8, of kv any bytes that the address has room "
+        + "for: the percent-decoded rest of the path, taken from the request as it was sent. It may hold "
+        + "slashes (%2F and / mean the same key) and dot segments (nothing is normalised); NUL can't be sent.")
+        .SharedAs("Key");
+
+    private static readonly Parameter _ttl = InQuery(
+        "ttl",
+        Period,
+        $"Puts the row on a lease made for it, of {CommonSpec.TtlRange}, whose id the answer tells: without PUT "
+        + "/v1/leases/{id} the row goes when that time is over. It also goes, as a lease, with its last row.");
+
+    private static readonly Parameter _onLease = InQuery(
+        "lease",
+        Long,
+        "Puts the row on a lease that is there: it goes when the lease ends. 404 lease-absent when "
+        + $"there is no such lease; 409 lease-full when it has {LeaseRecord.MaximumRows:N0} rows already.")
+        .Causing(LeaseAbsent, LeaseFull);
+
+    private static readonly Parameter _tableTtl =
+        _ttl with { Description = $"{_ttl.Description} In a table without a leader the row expires by itself, after up to 365d." };
+
+    private static readonly Schema _posted = Named("Posted", ObjectOf(
+        Required("revision", Long),
+        Required("version", Long),
+        Required("key", Text),
+        Optional("lease", Long),
+        CommonSpec.Created,
+        CommonSpec.Expires));
+
+    public static EndpointSpec Get() => new("getRow", "Reads one value.")
+    {
+        Parameters = [_key, CommonSpec.Revision, .. RequestHeaders.OfReads, .. RequestHeaders.Conditions],
+        Responses =
+        [
+            new(
+                200,
+                "The value, as it came, with the content type it came with (application/octet-stream when it came without). "
+                + "Cross-site scripting is kept out by Content-Security-Policy: sandbox and X-Content-Type-Options: nosniff.",
+                Body.Of(Any, "*/*"),
+                ETag, WriteCount),
+            CommonSpec.NotModified,
+        ],
+        Problems = [Absent],
+    };
+
+    public static EndpointSpec Put() => new("putRow", "Writes one value.")
+    {
+        Parameters = [_key, .. RequestHeaders.Conditions, .. RequestHeaders.OfWrites, _ttl, _onLease],
+        Body = Body.Of(Any, "*/*") with
+        {
+            IsOptional = true,
+            Description = $"The value, as it is to be stored, with its content type (at most {FieldLimits.MaximumContentTypeLength} bytes).",
+        },
+        Responses =
+        [
+            new(201, "The row is new.", Body.Json(CommonSpec.Written), ETag, WriteCount, Replayed),
+            new(200, "The row was replaced.", Body.Json(CommonSpec.Written), ETag, WriteCount, Replayed),
+            CommonSpec.Accepted,
+        ],
+        Problems = [NotSupported, DiskFull, QuotaExceeded],
+    };
+
+    public static EndpointSpec Delete() => new("deleteRow", "Removes one row.")
+    {
+        Parameters = [_key, .. RequestHeaders.Conditions, .. RequestHeaders.OfWrites],
+        Responses = [new(200, "The row was removed.", Body.Json(CommonSpec.DeletedRow), Replayed), CommonSpec.Accepted],
+        Problems = [Absent, NotSupported, DiskFull],
+    };
+
+    public static EndpointSpec GetInTable() => new("getTableRow", "Reads one row, as its table says; of kv, its value as it came.")
+    {
+        Parameters =
+        [
+            CommonSpec.TableName, _key, CommonSpec.Revision, .. RequestHeaders.OfReads, .. RequestHeaders.Conditions, RequestHeaders.R,
+            RequestHeaders.Sloppy,
+            InQuery(
+                "conflicts",
+                Bool,
+                "Of a shared table, or of one without a leader: shows all versions of the "
+                + "row, the newest first, with the context of a write that replaces them."),
+            RequestHeaders.Site,
+        ],
+        Responses = [new(200, "The row.", Body.Json(AnyObject), ETag, WriteCount, Context, OpenVersions), CommonSpec.NotModified],
+        Problems = [TableAbsent, Absent],
+    };
+
+    public static EndpointSpec PostInTable() => new("postTableRow", "Makes a row and its key.")
+    {
+        Parameters =
+        [
+            CommonSpec.TableName, .. RequestHeaders.OfWrites, _tableTtl, _onLease, RequestHeaders.Site, RequestHeaders.W,
+            RequestHeaders.Sloppy,
+        ],
+        Body = Body.Json(AnyObject),
+        Responses =
+        [
+            new(
+                201,
+                "The row, under the key that was made for it: the revision, or a UUID (version 7).",
+                Body.Json(_posted),
+                ETag, WriteCount, Location, Replayed, Copies, Context),
+            AcceptedOr(_posted),
+        ],
+        Problems = [TableAbsent, Conflict, DiskFull, QuotaExceeded],
+    };
+
+    public static EndpointSpec PutInTable() => new("putTableRow", "Writes one row: every column, defaults settled by the leader.")
+    {
+        Description = "A column that is wrong, unknown or missing is 400 and named.",
+        Parameters =
+        [
+            CommonSpec.TableName, _key, .. RequestHeaders.Conditions, .. RequestHeaders.OfWrites, _tableTtl, _onLease, RequestHeaders.W,
+            RequestHeaders.Sloppy, RequestHeaders.Resolve, RequestHeaders.Site,
+        ],
+        Body = Body.Json(AnyObject),
+        Responses =
+        [
+            new(201, "The row is new.", Body.Json(CommonSpec.Written), ETag, WriteCount, Replayed, Copies, Context),
+            new(200, "The row was replaced.", Body.Json(CommonSpec.Written), ETag, WriteCount, Replayed, Copies, Context),
+            AcceptedOr(CommonSpec.Written),
+        ],
+        Problems = [TableAbsent, Absent, Conflict, TableConflict, DiskFull, QuotaExceeded],
+    };
+
+    public static EndpointSpec PatchInTable() => new("patchTableRow", "Merges JSON into a row (RFC 7396).")
+    {
+        Description = "The media type must be stated.",
+        Parameters = [CommonSpec.TableName, _key, .. RequestHeaders.Conditions, .. RequestHeaders.OfWrites, RequestHeaders.Site],
+        Body = Body.Of(AnyObject, JsonRequest.PatchTypes),
+        Responses = [new(200, "The row was changed.", Body.Json(CommonSpec.Written), ETag, WriteCount, Replayed), CommonSpec.Accepted],
+        Problems = [TableAbsent, Absent, Conflict, ConflictOpen, DiskFull, QuotaExceeded],
+    };
+
+    public static EndpointSpec DeleteInTable() => new("deleteTableRow", "Removes one row.")
+    {
+        Parameters =
+        [
+            CommonSpec.TableName, _key, .. RequestHeaders.Conditions, .. RequestHeaders.OfWrites, RequestHeaders.W, RequestHeaders.Sloppy,
+            RequestHeaders.Resolve, RequestHeaders.Site,
+        ],
+        Responses =
+        [
+            new(200, "The row was removed.", Body.Json(CommonSpec.DeletedRow), Replayed, Copies),
+            AcceptedOr(CommonSpec.DeletedRow),
+        ],
+        Problems = [TableAbsent, Absent, TableConflict, DiskFull],
+    };
+
+    private static Response AcceptedOr(Schema sloppy) => new(
+        202,
+        $"{CommonSpec.Accepted.Description} Or Raft-Sloppy: fewer copies have the write than were asked for.",
+        Body.Json(OneOf(CommonSpec.Acceptance, sloppy)),
+        [.. CommonSpec.Accepted.Headers, ETag, WriteCount, Copies, Context]);
+}
