@@ -2,161 +2,20 @@ using System.Threading.RateLimiting;
 using Microsoft.AspNetCore.Connections;
 using RaftCluster.Node.Consensus.Elections;
 using RaftCluster.Node.Consensus.Forwarding;
-using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Members;
-using RaftCluster.Node.Consensus.Raft;
 using RaftCluster.Node.Consensus.Snapshots;
-using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Consensus;
 
-/// <summary>Agreement, composed: the library's Raft over this project's log and transport, feeding a state machine.</summary>
-public sealed partial class ConsensusNode : IConsensus, IPeerDuties, IAsyncDisposable
+/// <summary>Agreement as the node uses it: the library's Raft over this project's log and transport, feeding a state machine.</summary>
+public sealed class ConsensusNode : IConsensus, IRowCopies, IAsyncDisposable
 {
     private readonly ConsensusOptions _options;
-    private readonly ClusterClock _time;
-    private readonly ILogger _logger;
-    private readonly Action<int, string> _stopOverRows;
-    private readonly IRaftLog _log;
-    private readonly IVoteStore _votes;
-    private readonly CommitProgress _progress;
-    private readonly ProgressGate _revisions;
-    private readonly PersistentLog _persistent;
-    private readonly QuorumRules _quorum;
-    private readonly ConfigurationStore _configurations;
-    private readonly CallerMembership _belonging;
-    private readonly PeerTable _peers;
-    private readonly RaftNode _raft;
-    private readonly PeerServer _server;
-    private readonly LeaderReadIndex _proof;
-    private readonly FollowerReadIndex _questions;
-    private readonly Proposer _proposer;
-    private readonly ProposalForwarder _relay;
-    private readonly ApplyLoop _applying;
-    private readonly LeaderWatch _leaders;
-    private readonly HandOver _handOver;
-    private readonly Candidacy _candidacy;
-    private readonly LeaderContact _contact;
-    private readonly Election _election;
-    private readonly Ballots _ballots;
-    private readonly ElectionTimer _timer;
-    private readonly FailureDetector _deaths;
-    private readonly StartupElection _rollCall;
-    private readonly ReadyLinks _ready;
-    private readonly DrainMark _drain;
-    private readonly StateComparison _states;
-    private readonly TokenBucketRateLimiter _snapshotRate;
-    private readonly SnapshotShelf _shelf;
-    private readonly SnapshotReceiver _receiver;
-    private readonly LogCompactor _keeper;
-    private readonly Rebuild _rebuild;
-    private readonly MembershipChanges _membership;
-    private readonly MembershipKeeper _members;
-    private readonly LearnerFeeds _feeds;
+    private readonly ConsensusParts _parts;
 
-    private ConsensusNode(
-        ConsensusOptions options, NodeStorage storage, Action<int, string> stop, ILoggerFactory loggers, TimeProvider time)
-    {
-        (_options, _log, _votes, _configurations) = (options, storage.Log, storage.Votes, storage.Configurations);
-        _time = new ClusterClock(time, options.MaximumClockSkew)
-        {
-            History = () => DateTimeOffset.UnixEpoch.AddTicks(storage.Rows.Applied.Time * TimeSpan.TicksPerMicrosecond),
-            Slept = SystemUptime.Slept(time),
-        };
-        var machine = storage.Rows;
-        _stopOverRows = (code, why) => stop(code, code == ExitCode.Corrupt ? storage.NoteDamage(why) : why);
-        _logger = loggers.CreateLogger("RaftCluster.Consensus");
-        _progress = new CommitProgress(machine.Applied.Index);
-        _revisions = new ProgressGate(machine.Applied.Revision);
-        _states = new StateComparison(() => machine.Applied, options.Measures, stop);
-        _snapshotRate = new TokenBucketRateLimiter(RateOf(options));
-        _shelf = new SnapshotShelf(
-            machine,
-            storage.Folders,
-            index => _configurations.NewestUpTo(_log, index),
-            time,
-            (folder, why) => Log.CopyLeft(_logger, folder, why));
-
-        _belonging = new CallerMembership(_configurations, _log, _progress);
-        var identity = new PeerIdentity(
-            _options.ClusterId, _options.Self.Id, _options.Protocols, _options.StateVersion, () => _belonging.Newest, ToldRemoved);
-        var clocks = new PeerClocks(_time, _options.MaximumClockSkew, _logger);
-        _drain = storage.Folders.Drain;
-        _candidacy = new Candidacy(_options.Failover, () => _rebuild!.IsOver, () => _peers!.LocalVotes, _time)
-        {
-            IsDrained = _drain.IsSet,
-            IsNew = () => _rebuild!.IsNew,
-            HasEntries = () => _log.LastIndex > 0,
-        };
-        _contact = new LeaderContact(_time);
-        _election = new Election(_candidacy, new Polls(() => _peers!.Voters.Length));
-        _peers = new PeerTable(member => PeerOf(member, identity, clocks, stop));
-        _quorum = new QuorumRules(_options.Self.Id, _log, _configurations, _peers);
-        _persistent = PersistentLog.Over(_options.Self.Id, _log, _votes, _progress, _configurations, _quorum);
-        _leaders = new LeaderWatch(() => Leader);
-        _rebuild = new Rebuild(
-            storage, _peers, _progress, _leaders, () => _raft!, leader => _persistent.StandBy(leader), options, stop, _logger);
-        _persistent.Voting = _rebuild.Found;
-        _raft = new RaftNode(_options, _peers, _rebuild.IsOver, stop, loggers.CreateLogger("RaftCluster.Raft")) { AuditTrail = _persistent };
-        _raft.Adopt = AdoptNewestAsync;
-        _server = new PeerServer(identity, _belonging, clocks, _options, _logger);
-        _proof = new LeaderReadIndex(_raft, _progress);
-        _questions = new FollowerReadIndex(_peers);
-        _ballots = new Ballots(_raft, _candidacy, _contact, _options);
-        _timer = new ElectionTimer(_raft, _candidacy, _contact, _election.Polls, _peers, _options, _logger);
-        _rollCall = new StartupElection(_raft, _log, _peers, _candidacy, _contact, _timer.Wake, _options);
-        _deaths = new FailureDetector(_contact, _peers, _options, _timer.Wake, _time, _logger);
-        var matches = new VoterMatches(_peers, () => _votes.Term);
-        _proposer = new Proposer(
-            _raft, _log, () => _persistent.LeaderTerm, AllowAsync, matches, _options, _time);
-        _relay = new ProposalForwarder(_peers, _options);
-        _ready = new ReadyLinks(_peers, _options);
-        _handOver = new HandOver(_raft, _log, _peers, _proposer, _leaders, () => _persistent.LeaderTerm, _options);
-        _applying = new ApplyLoop(_log, machine, _progress, _revisions, _proposer, _states, _options.Measures, _time, _stopOverRows)
-        {
-            Leads = () => _raft.LeadsWithCommit,
-        };
-        _progress.Applied.OnWait = _revisions.OnWait = _applying.Hurry;
-        var install = new SnapshotInstall(
-            storage.Folders, machine, _log, _progress, _revisions, _applying, _configurations, _raft, _stopOverRows, _logger);
-        _receiver = new SnapshotReceiver(storage.Folders, () => _votes.Term, install.Has, install.RunAsync, stop, _options.Measures, _logger);
-        _keeper = new LogCompactor(machine, _log, _configurations, _shelf, _options, _stopOverRows, _time, _logger);
-        var rules = new MembershipRules(_options.ElectionTimeout * 2, _options.CaughtUpWithin);
-        _membership = new MembershipChanges(
-            _options.Self.Id, _raft, _persistent, _log, _progress, _configurations, _peers, rules, AdoptAsync,
-            cancellation => HandOverAsync(null, cancellation), _options.StateVersion,
-            _options.ElectionTimeout * 2, _time, _logger);
-        _feeds = new LearnerFeeds(_raft, _persistent, _log, _progress, _configurations, _peers, _options, _time);
-        _members = new MembershipKeeper(_membership, rules, _feeds, () => _raft.LeadsWithCommit, _options, _time, _logger);
-        _raft.Left = _feeds.Left;
-        _persistent.Void = () => _ = Task.Run(_raft.FollowAnewAsync);
-        _progress.OnCommit(() =>
-        {
-            _applying.Wake();
-            _leaders.Look();
-            _feeds.Wake();
-            LookForRemoval();
-        });
-        _raft.LeaderChanged += (_, leader) =>
-        {
-            Log.LeaderChanged(_logger, leader?.Member.Id ?? "nobody", _votes.Term);
-            Count(leader?.Member.Id);
-            if (leader is { IsRemote: false })
-            {
-                _membership.Elected();
-                if (_candidacy.IsDrained)
-                {
-                    _leaving = LeaveLeadingAsync(_leaving, _disposing.Token);
-                }
-            }
-
-            matches.LookAtTerm();
-            _leaders.Look();
-            _relay.Look(leader?.Member);
-            _feeds.Look();
-        };
-    }
+    private ConsensusNode(ConsensusOptions options, NodeStorage storage, Action<int, string> stop, ILoggerFactory loggers, TimeProvider time) =>
+        (_options, _parts) = (options, new ConsensusParts(options, storage, stop, loggers, time));
 
     /// <summary>Makes a node of what is on its disk.</summary>
     /// <param name="options">What agreement needs to know.</param>
@@ -169,152 +28,123 @@ public sealed partial class ConsensusNode : IConsensus, IPeerDuties, IAsyncDispo
         new(options, storage, stop ?? FailStop.Now, loggers, time ?? TimeProvider.System);
 
     /// <inheritdoc/>
-    public TimeProvider Clock => _time;
+    public TimeProvider Clock => _parts.Clock;
+
+    /// <inheritdoc/>
+    public ConsensusStatus Status => _parts.Report.Status;
+
+    /// <inheritdoc/>
+    public LeadershipInfo Leadership => _parts.Report.Leadership;
+
+    /// <inheritdoc/>
+    public ConsensusFigures Figures => _parts.Report.Figures;
+
+    /// <inheritdoc/>
+    public IReadOnlyList<MemberStatus> VotersWithoutRoom => _parts.Report.VotersWithoutRoom;
+
+    /// <inheritdoc/>
+    public long LedTerm => _parts.Known.LedTerm;
+
+    /// <inheritdoc cref="ConfigurationWatch.Removed"/>
+    public Task<string> Removed => _parts.Configurations.Removed;
+
+    /// <summary>The holders of the copies of leaderless tables.</summary>
+    internal ICopyHolders CopyHolders => _parts.Copies;
+
+    /// <summary>The words for a node that can't apply what the cluster's log may hold.</summary>
+    public static string TooNew(string node, int cluster, int own) =>
+        $"the state version of the cluster is {cluster}, and this version of {node} applies entries up to {own}: "
+        + "start the version that it ran before, or a newer one (docs/upgrade.md)";
+
+    /// <summary>The words for a node that is no member by a committed configuration.</summary>
+    public static string RemovalOf(string node, ConfigurationAt committed) =>
+        $"{node} was removed from the cluster: by entry {committed.Index} the members are {committed.Configuration}";
+
+    /// <inheritdoc cref="ConsensusParts.StartAsync"/>
+    public Task StartAsync(CancellationToken token = default) => _parts.StartAsync(token);
+
+    /// <inheritdoc cref="ConsensusParts.StopAsync"/>
+    public Task StopAsync(CancellationToken token = default) => _parts.StopAsync(token);
 
     /// <summary>Serves one connection of another node to its end: the handler of the peer port.</summary>
-    public Task ServePeerAsync(ConnectionContext connection) => _server.ServeAsync(connection);
-
-    /// <summary>Begins to follow, and to stand for election.</summary>
-    public async Task StartAsync(CancellationToken token = default)
-    {
-        // Who is being rebuilt has others, though its log may not have come to where it says so.
-        if (_rebuild.IsOver && _configurations.Newest(_log).Configuration.Voters.ToArray() is [var alone] && alone.Id == _options.Self.Id)
-        {
-            _persistent.LeadAlone();
-        }
-
-        await _raft.StartAsync(token).ConfigureAwait(false);
-        _server.Open(_raft, this);
-        _timer.Start();
-        _ready.Start();
-        _rollCall.Start();
-        _rebuild.Start();
-        _keeper.Start();
-        _members.Start();
-        LookForRemoval();
-    }
-
-    /// <summary>Stops following and leading, and finishes applying what is committed.</summary>
-    public async Task StopAsync(CancellationToken token = default)
-    {
-        _deaths.Dispose();
-        await _timer.DisposeAsync().ConfigureAwait(false);
-        await _ready.DisposeAsync().ConfigureAwait(false);
-        await _rollCall.DisposeAsync().ConfigureAwait(false);
-        _server.Close();
-        await _raft.StopAsync(token).ConfigureAwait(false);
-        await _applying.DrainAsync(token).ConfigureAwait(false);
-    }
+    public Task ServePeerAsync(ConnectionContext connection) => _parts.Server.ServeAsync(connection);
 
     /// <inheritdoc/>
     public ValueTask<Proposal> ProposeAsync(
         ReadOnlyMemory<byte> transaction, Durability durability, CancellationToken cancellation, bool held = false) =>
-        _proposer.ProposeAsync(transaction, durability, cancellation, held);
+        _parts.Proposer.ProposeAsync(transaction, durability, cancellation, held);
 
     /// <inheritdoc/>
-    public void ProposeHeld() => _proposer.ProposeWaiting();
+    public void ProposeHeld() => _parts.Proposer.ProposeWaiting();
 
     /// <inheritdoc/>
-    public async ValueTask<ReadIndex?> ConfirmLeadershipAsync(CancellationToken cancellation)
-    {
-        while (true)
-        {
-            try
-            {
-                var leader = await WaitForLeaderAsync(cancellation).ConfigureAwait(false);
-                var begunAt = _time.GetTimestamp();
-                var index = leader.Id == _options.Self.Id
-                    ? await _proof.ProveAsync(cancellation).ConfigureAwait(false)
-                    : await _questions.AskAsync(leader, cancellation).ConfigureAwait(false);
-                if (index is { } proven)
-                {
-                    return new ReadIndex(proven, begunAt);
-                }
-
-                await _leaders.WaitForChangeAsync(leader, _options.HeartbeatInterval, cancellation).ConfigureAwait(false);
-            }
-            catch (OperationCanceledException)
-            {
-                return null;
-            }
-        }
-    }
+    public ValueTask WaitForAppliedAsync(long index, CancellationToken cancellation) => _parts.Progress.Applied.WaitAsync(index, cancellation);
 
     /// <inheritdoc/>
-    public ValueTask WaitForAppliedAsync(long index, CancellationToken cancellation) => _progress.Applied.WaitAsync(index, cancellation);
+    public ValueTask WaitForRevisionAsync(long revision, CancellationToken cancellation) => _parts.Revisions.WaitAsync(revision, cancellation);
 
     /// <inheritdoc/>
-    public ValueTask WaitForRevisionAsync(long revision, CancellationToken cancellation) => _revisions.WaitAsync(revision, cancellation);
-
-    /// <inheritdoc/>
-    public ValueTask<Member> WaitForLeaderAsync(CancellationToken cancellation) => _leaders.WaitAsync(cancellation);
+    public ValueTask<Member> WaitForLeaderAsync(CancellationToken cancellation) => _parts.Known.Watch.WaitAsync(cancellation);
 
     /// <inheritdoc/>
     public ValueTask<long> WaitForLedTermAsync(long known, CancellationToken cancellation) =>
-        _leaders.WaitForTermAsync(() => LedTerm, known, _options.HeartbeatInterval, cancellation);
+        _parts.Known.Watch.WaitForTermAsync(() => LedTerm, known, _options.HeartbeatInterval, cancellation);
 
     /// <inheritdoc/>
-    public void Fail(StorageException failed) => _stopOverRows(StorageFaults.ExitCodeOf(failed.Fault), failed.Message);
+    public void Fail(StorageException failed) => _parts.StopOverRows(StorageFaults.ExitCodeOf(failed.Fault), failed.Message);
 
     /// <inheritdoc/>
-    public async ValueTask DisposeAsync()
-    {
-        await _disposing.CancelAsync().ConfigureAwait(false);
-        await _leaving.ConfigureAwait(false);
-        _disposing.Dispose();
-        _deaths.Dispose();
-        await _timer.DisposeAsync().ConfigureAwait(false);
-        await _ready.DisposeAsync().ConfigureAwait(false);
-        await _rollCall.DisposeAsync().ConfigureAwait(false);
-        await _members.DisposeAsync().ConfigureAwait(false);
-        await _keeper.DisposeAsync().ConfigureAwait(false);
-        await _rebuild.DisposeAsync().ConfigureAwait(false);
-        await _raft.DisposeAsync().ConfigureAwait(false);
-        await _applying.CloseAsync().ConfigureAwait(false);
-        foreach (var peer in _peers.All)
-        {
-            peer.Close();
-        }
+    public RateLimiter? CopyRate => _parts.SnapshotRate;
 
-        await _feeds.DisposeAsync().ConfigureAwait(false);
-        await _shelf.DisposeAsync().ConfigureAwait(false);
-        await _receiver.DisposeAsync().ConfigureAwait(false);
-        await _snapshotRate.DisposeAsync().ConfigureAwait(false);
+    /// <inheritdoc/>
+    public async ValueTask<RowCopy> TakeCopyAsync(CancellationToken token)
+    {
+        var copy = await _parts.Shelf.TakeAsync(_parts.Progress.Applied.Reached, begun: null, token).ConfigureAwait(false);
+        return new RowCopy(
+            copy.Folder,
+            copy.Manifest.Position,
+            [.. copy.Manifest.Files.Select(file => (file.Name, file.Length))],
+            () => _parts.Shelf.Return(copy));
     }
 
-    private PeerMember PeerOf(Member member, PeerIdentity identity, PeerClocks clocks, Action<int, string> stop)
-    {
-        var link = member.Id == _options.Self.Id ? null : new PeerLink(member, identity, _options, clocks, _logger);
-        return new PeerMember(member, link, () => _votes.Term, () => _states.Now, _options, _time)
-        {
-            Granted = (term, voter) => _quorum.Granted(term, voter),
-            Election = _election,
-            Snapshots = link is null
-                ? null
-                : new SnapshotSender(member, link, _log, _shelf, _snapshotRate, () => _votes.Term, FailAsync, _stopOverRows, _options.Measures, _time, _logger),
-        };
-    }
+    /// <inheritdoc/>
+    public ValueTask<Proposal?> AllowAsync(int version, CancellationToken cancellation) =>
+        _parts.Versions.AllowAsync(version, cancellation);
 
-    private static TokenBucketRateLimiterOptions RateOf(ConsensusOptions options)
-    {
-        var period = TimeSpan.FromMilliseconds(20);
-        var share = Math.Max(1, (int)(options.SnapshotBytesPerSecond * period.TotalSeconds));
-        return new TokenBucketRateLimiterOptions
-        {
-            ReplenishmentPeriod = period,
-            TokensPerPeriod = share,
-            TokenLimit = Math.Max(Math.Max(share, 128 << 10), options.SnapshotBytesAtOnce),
-            QueueLimit = int.MaxValue,
-            QueueProcessingOrder = QueueProcessingOrder.OldestFirst,
-        };
-    }
+    /// <inheritdoc/>
+    public ValueTask<Proposal[]?> ProposeToAsync(
+        Member leader, IReadOnlyList<ReadOnlyMemory<byte>> transactions, TimeSpan wait, CancellationToken cancellation) =>
+        _parts.Forwarder.ProposeAsync(leader, new ProposalBatch(transactions, wait), cancellation);
 
-    private static partial class Log
-    {
-        [LoggerMessage(1001, LogLevel.Information, "{Leader} leads, as this node sees it in term {Term}")]
-        public static partial void LeaderChanged(ILogger logger, string leader, long term);
+    /// <inheritdoc/>
+    public ValueTask<ReadIndex?> ConfirmLeadershipAsync(CancellationToken cancellation) =>
+        _parts.ReadIndex.ConfirmLeadershipAsync(cancellation);
 
-        [LoggerMessage(1003, LogLevel.Warning, "{Folder} could not be removed, and stays until the next start: {Reason}")]
-        public static partial void CopyLeft(ILogger logger, string folder, string reason);
-    }
+    /// <inheritdoc/>
+    public ValueTask<MembershipAnswer> ChangeMembersAsync(MemberChange change, CancellationToken cancellation) =>
+        _parts.ChangeMembersAsync(change, cancellation);
+
+    /// <inheritdoc/>
+    public ValueTask WaitForChangeAsync(Member? known, TimeSpan limit, CancellationToken cancellation) =>
+        _parts.Known.Watch.WaitForChangeAsync(known, limit, cancellation);
+
+    /// <inheritdoc/>
+    public ValueTask<LeadershipResult> HandOverAsync(string? to, CancellationToken cancellation) =>
+        _parts.Changes.HandOverAsync(to, cancellation);
+
+    /// <inheritdoc/>
+    public ValueTask<LeadershipResult> FailOverAsync(CancellationToken cancellation) => _parts.Changes.FailOverAsync(cancellation);
+
+    /// <inheritdoc/>
+    public ValueTask<LeadershipResult> DrainAsync(bool drained, CancellationToken cancellation) =>
+        _parts.Changes.DrainAsync(drained, cancellation);
+
+    /// <inheritdoc/>
+    public ValueTask<bool> LeadsSoonAsync(CancellationToken cancellation) => _parts.Changes.LeadsSoonAsync(cancellation);
+
+    /// <inheritdoc/>
+    public ValueTask ResignAsync(CancellationToken cancellation) => _parts.Changes.ResignAsync(cancellation);
+
+    /// <inheritdoc/>
+    public ValueTask DisposeAsync() => _parts.DisposeAsync();
 }

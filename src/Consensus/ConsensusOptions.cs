@@ -106,4 +106,7 @@ public sealed record ConsensusOptions
 
     /// <summary>What this node counts of agreement as it goes.</summary>
     public ConsensusMeasures Measures { get; init; } = new();
+
+    /// <summary>Up to which version entries may be proposed under a configuration.</summary>
+    internal int StateVersionOf(Members.ClusterConfiguration configuration) => Math.Max(configuration.StateVersion, FirstStateVersion);
 }

@@ -3,54 +3,9 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Consensus;
 
-/// <summary>All that agreement offers, with its status. A part that needs only one of the smaller interfaces takes that one.</summary>
-public interface IConsensus : IProposer, IReadIndex, IMembership, ILeadership
+/// <summary>All that agreement offers. A part that needs only one of the smaller interfaces takes that one.</summary>
+public interface IConsensus : IProposer, IReadIndex, IMembership, ILeadership, IClusterStatus
 {
-    /// <summary>This node's view of the cluster, now. Cheap; made anew for each call.</summary>
-    ConsensusStatus Status { get; }
-
-    /// <summary>The part of <see cref="Status"/> that every answer carries. Asked for by each request: an implementation may keep it.</summary>
-    LeadershipInfo Leadership
-    {
-        get
-        {
-            var status = Status;
-            return new LeadershipInfo(status.Role, status.Leader, status.Term);
-        }
-    }
-
-    /// <summary>What it has to say of itself to who measures, now. Made anew for each call; it may read from the log.</summary>
-    ConsensusFigures Figures => ConsensusFigures.None;
-
-    /// <summary>
-    /// The term in which this node leads and has committed; 0 when it does not lead. Nobody leads a term twice, so who
-    /// sees the same term again knows that nobody else led in between.
-    /// </summary>
-    long LedTerm { get; }
-
-    /// <summary>This machine's clock, as far as the other nodes' agree with it: by it history is given its times, and is measured.</summary>
-    TimeProvider Clock => TimeProvider.System;
-
-    /// <summary>Waits until some node, this one or another, is known to lead and to have committed in its own term as far as this node can tell.</summary>
-    /// <returns>The leader.</returns>
-    /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
-    ValueTask<Member> WaitForLeaderAsync(CancellationToken cancellation);
-
-    /// <summary>Waits until <see cref="LedTerm"/> is another than <paramref name="known"/>.</summary>
-    /// <returns>What it is then.</returns>
-    /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
-    ValueTask<long> WaitForLedTermAsync(long known, CancellationToken cancellation);
-
-    /// <summary>
-    /// Whether this node leads, or is about to: elected, it must commit something of its own term before it may answer
-    /// anybody. Waits for that.
-    /// </summary>
-    ValueTask<bool> LeadsSoonAsync(CancellationToken cancellation) => ValueTask.FromResult(false);
-
-    /// <summary>Waits until another than <paramref name="known"/> leads, or nobody does, but not longer than <paramref name="limit"/>.</summary>
-    /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
-    ValueTask WaitForChangeAsync(Member? known, TimeSpan limit, CancellationToken cancellation);
-
     /// <summary>
     /// Hands the leadership over, if this node has it and another node can take it, and waits until that one leads.
     /// </summary>

@@ -36,7 +36,7 @@ public interface IProposer
     void ProposeHeld();
 
     /// <summary>Has another node, which leads, propose transactions, each by itself, with <see cref="Durability.Quorum"/>.</summary>
-    /// <param name="leader">The leader, as <see cref="IConsensus.WaitForLeaderAsync"/> told it.</param>
+    /// <param name="leader">The leader, as <see cref="IClusterStatus.WaitForLeaderAsync"/> told it.</param>
     /// <param name="transactions">The transactions as <see cref="EntryCodec"/> encodes them; must stay unchanged.</param>
     /// <param name="wait">How long the leader may take: less than until the deadline, since its answer tells more than none.</param>
     /// <param name="cancellation">Cancelled when the caller waits no longer.</param>

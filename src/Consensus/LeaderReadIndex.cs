@@ -12,7 +12,7 @@ internal sealed class LeaderReadIndex(RaftNode raft, CommitProgress progress)
 
     /// <summary>The commit index at a moment after this call at which this node led; null when it does not.</summary>
     /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
-    public Task<long?> ProveAsync(CancellationToken cancellation) => _rounds.JoinAsync(cancellation);
+    public Task<long?> AskAsync(CancellationToken cancellation) => _rounds.JoinAsync(cancellation);
 
     private static async Task<long?> RoundAsync(RaftNode raft, CommitProgress progress)
     {

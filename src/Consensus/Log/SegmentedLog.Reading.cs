@@ -101,7 +101,7 @@ public sealed partial class SegmentedLog
         catch (Exception thrown) when (thrown is Disk.DiskException or LogDamageException)
         {
             Fail(thrown);
-            throw new LogFailedException(Fault.CodeOf(thrown), Fault.MessageOf(thrown));
+            throw new LogFailedException(LogFaults.CodeOf(thrown), LogFaults.MessageOf(thrown));
         }
         finally
         {

@@ -238,7 +238,7 @@ public sealed partial class SegmentedLog
             }
 
             // Under the lock: nobody is told anything more, whatever the delegate does.
-            _failure = Fault.Stop(_fatal, thrown);
+            _failure = LogFaults.Stop(_fatal, thrown);
             WakeWriter();
         }
     }

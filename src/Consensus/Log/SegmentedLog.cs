@@ -196,7 +196,7 @@ public sealed partial class SegmentedLog : IRaftLog
         }
         catch (Exception thrown) when (thrown is DiskException or LogDamageException)
         {
-            throw Fault.Stop(fatal, thrown);
+            throw LogFaults.Stop(fatal, thrown);
         }
     }
 

@@ -64,7 +64,7 @@ public sealed class VoteStore : IVoteStore
             }
             catch (DiskException thrown)
             {
-                _failure = Fault.Stop(_fatal, thrown);
+                _failure = LogFaults.Stop(_fatal, thrown);
                 throw _failure;
             }
 
@@ -92,7 +92,7 @@ public sealed class VoteStore : IVoteStore
         }
         catch (Exception thrown) when (thrown is DiskException or LogDamageException)
         {
-            throw Fault.Stop(fatal, thrown);
+            throw LogFaults.Stop(fatal, thrown);
         }
     }
 

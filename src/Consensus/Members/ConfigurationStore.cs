@@ -136,7 +136,7 @@ internal sealed class ConfigurationStore
         }
         catch (DiskException failed)
         {
-            _stop(Fault.CodeOf(failed), failed.Message);
+            _stop(LogFaults.CodeOf(failed), failed.Message);
             throw;
         }
     }

@@ -8,13 +8,16 @@ namespace RaftCluster.Node.Consensus.Members;
 /// The members as this node calls them now. Replaced whole when the configuration changes; who enumerates it gets the voters,
 /// for votes, commits and proofs are theirs.
 /// </summary>
-/// <param name="make">Makes the way to a member.</param>
-internal sealed class PeerTable(Func<Member, PeerMember> make) : IReadOnlyList<PeerMember>
+/// <param name="make">The <see cref="Factory"/>, if it is known already.</param>
+internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOnlyList<PeerMember>
 {
     private volatile Peers _peers = new([], [], null);
 
     /// <summary>The table was replaced, or more of this node's log is known to be on a member's disk.</summary>
     public event Action? Moved;
+
+    /// <summary>Makes the way to a member. A node sets it last, because its members call back the parts that use this table.</summary>
+    public Func<Member, PeerMember>? Factory { private get; set; } = make;
 
     /// <summary>All members, voters and learners, this node among them.</summary>
     public ImmutableArray<PeerMember> All => _peers.All;
@@ -81,7 +84,7 @@ internal sealed class PeerTable(Func<Member, PeerMember> make) : IReadOnlyList<P
 
     private PeerMember Make(Member member)
     {
-        var peer = make(member);
+        var peer = Factory?.Invoke(member) ?? throw new InvalidOperationException("the table has no factory yet");
         peer.Matched += () => Moved?.Invoke();
         return peer;
     }

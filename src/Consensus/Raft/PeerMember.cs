@@ -146,7 +146,7 @@ internal sealed class PeerMember(
     /// <param name="token">Ends it.</param>
     /// <returns>The member's term, and how far it is.</returns>
     /// <exception cref="MemberUnavailableException">It gave no answer, or this node leads no more.</exception>
-    public async Task<(long Term, LearnerProgress Fed)> FeedAsync(long term, IRaftLog log, long committed, CancellationToken token)
+    public async Task<(long Term, LearnerProgress Progress)> FeedAsync(long term, IRaftLog log, long committed, CancellationToken token)
     {
         var previous = _feeding.Term == term ? _feeding.Index : committed;
         var floor = log.FirstIndex - 1;

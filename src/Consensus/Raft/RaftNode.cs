@@ -145,7 +145,7 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
             }
 
             var result = await AppendEntriesAsync(
-                IdOf(leader) ?? default, term, new EntryBatch(entries), previousIndex, previousTerm, committed, 0, token).ConfigureAwait(false);
+                IdOf(leader) ?? default, term, new EntryProducer(entries), previousIndex, previousTerm, committed, 0, token).ConfigureAwait(false);
 
             // Before the answer: whoever counts on this node having the entries counts on its going by their configuration.
             await Adopt().ConfigureAwait(false);

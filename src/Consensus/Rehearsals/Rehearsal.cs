@@ -98,7 +98,7 @@ internal sealed partial class Rehearsal : IAsyncDisposable
     [RequiresDynamicCode("It is for a runtime that compiles.")]
     [RequiresUnreferencedCode("It is for a runtime that compiles.")]
     public static async Task WhenCalmAsync(
-        IConsensus consensus, ILogger logger, ILoggerProvider unread, TimeProvider time, IEnumerable<Type> onTheWay, CancellationToken stop)
+        IClusterStatus consensus, ILogger logger, ILoggerProvider unread, TimeProvider time, IEnumerable<Type> onTheWay, CancellationToken stop)
     {
         try
         {
@@ -191,7 +191,7 @@ internal sealed partial class Rehearsal : IAsyncDisposable
         await _leaders.WaitForChangeAsync(first.Member, _longest, cancellation).ConfigureAwait(false);
 
         // It proves that it leads, takes a write, and hands over while that one is under way.
-        await new LeaderReadIndex(_raft, _progress).ProveAsync(cancellation).ConfigureAwait(false);
+        await new LeaderReadIndex(_raft, _progress).AskAsync(cancellation).ConfigureAwait(false);
         foreach (var (other, heir) in _others.Zip(_peers.Others))
         {
             other.TakesOver = async term =>

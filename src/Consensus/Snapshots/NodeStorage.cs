@@ -111,7 +111,7 @@ public sealed class NodeStorage : IAsyncDisposable
         }
         catch (Exception failed) when (failed is DiskException or LogDamageException)
         {
-            throw Fault.Stop(stop, failed);
+            throw LogFaults.Stop(stop, failed);
         }
     }
 
@@ -129,7 +129,7 @@ public sealed class NodeStorage : IAsyncDisposable
         }
         catch (Exception failed) when (failed is DiskException or LogDamageException)
         {
-            throw Fault.Stop(stop, failed);
+            throw LogFaults.Stop(stop, failed);
         }
     }
 

@@ -15,7 +15,7 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// </para>
 /// </summary>
 internal sealed partial class Rebuild(
-    NodeStorage storage, IReadOnlyList<PeerMember> peers, CommitProgress progress, LeaderWatch leaders, Func<RaftNode> raft, Action<string> standBy,
+    NodeStorage storage, IReadOnlyList<PeerMember> peers, CommitProgress progress, LeaderWatch leaders, RaftNode raft, Action<string> standBy,
     ConsensusOptions options, Action<int, string> stop, ILogger logger) : IAsyncDisposable
 {
     private readonly CancellationTokenSource _stopping = new();
@@ -81,7 +81,7 @@ internal sealed partial class Rebuild(
         }
         catch (DiskException failed)
         {
-            stop(Fault.CodeOf(failed), failed.Message);
+            stop(LogFaults.CodeOf(failed), failed.Message);
         }
     }
 
@@ -94,7 +94,7 @@ internal sealed partial class Rebuild(
         Volatile.Write(ref _lostUpTo, storage.Rows.Applied.Revision);
         storage.Folders.EndRebuild();
         _isOver = true;
-        await raft().RevertToNormalModeAsync(token).ConfigureAwait(false);
+        await raft.RevertToNormalModeAsync(token).ConfigureAwait(false);
         Log.Ended(logger, progress.Applied.Reached);
     }
 
@@ -115,7 +115,7 @@ internal sealed partial class Rebuild(
     {
         var leader = await leaders.WaitAsync(token).ConfigureAwait(false);
         var link = peers.FirstOrDefault(peer => peer.Member == leader)?.Link;
-        if (link is null || await FollowerReadIndex.AskAsync(link, token).ConfigureAwait(false) is not { } proof)
+        if (link is null || await FollowerReadIndex.AskAsync(link, token).ConfigureAwait(false) is not { } readIndex)
         {
             await leaders.WaitForChangeAsync(leader, options.HeartbeatInterval, token).ConfigureAwait(false);
             return false;
@@ -125,7 +125,7 @@ internal sealed partial class Rebuild(
         expiry.CancelAfter(options.ElectionTimeout * 10);
         try
         {
-            await progress.Applied.WaitAsync(proof.LastIndex, expiry.Token).ConfigureAwait(false);
+            await progress.Applied.WaitAsync(readIndex.LastIndex, expiry.Token).ConfigureAwait(false);
             standBy(leader.Id); // Its vote in this term may be forgotten, too.
             return true;
         }

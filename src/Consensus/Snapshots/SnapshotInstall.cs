@@ -69,7 +69,7 @@ internal sealed partial class SnapshotInstall(
         catch (Exception failed) when (failed is StorageException or DiskException)
         {
             // The pointer may name the new rows already: only a start from what is on the disk is certain.
-            var code = failed is StorageException store ? StorageFaults.ExitCodeOf(store.Fault) : Fault.CodeOf(failed);
+            var code = failed is StorageException store ? StorageFaults.ExitCodeOf(store.Fault) : LogFaults.CodeOf(failed);
             stop(code, $"installing a snapshot: {failed.Message}");
             throw;
         }

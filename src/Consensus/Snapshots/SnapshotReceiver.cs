@@ -145,7 +145,7 @@ internal sealed partial class SnapshotReceiver(
 
     private DiskException Stop(DiskException failed)
     {
-        stop(Fault.CodeOf(failed), $"receiving a snapshot: {failed.Message}");
+        stop(LogFaults.CodeOf(failed), $"receiving a snapshot: {failed.Message}");
         return failed;
     }
 

@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Api;
 /// <summary>What a caller asks of the cluster: consistency, durability, time limit, conditions, fences and idempotency key.</summary>
 internal class CallerTerms
 {
-    private const int LongestIdempotencyKey = 128;
+    public const int LongestIdempotencyKey = 128;
 
     public ReadConsistency Consistency { get; set; }
 
@@ -37,6 +37,24 @@ internal class CallerTerms
 
     /// <summary>The locks that a writer says it holds.</summary>
     public ImmutableArray<Fence> Fences { get; set; } = [];
+
+    /// <summary>Whether a follower must not forward but name the leader.</summary>
+    public bool NeverForward { get; set; }
+
+    /// <summary>What it asks of the copies of a table without a leader; null for nothing.</summary>
+    public CopyTerms? Copies { get; set; }
+
+    /// <summary>Which site is to answer for a row that one site alone writes; null when it does not say.</summary>
+    public SiteTerm? Site { get; set; }
+
+    /// <summary>Whether the caller itself states the consistency, which otherwise a table may decide.</summary>
+    public virtual bool StatesConsistency => false;
+
+    /// <summary>Whether the caller itself states the durability, which otherwise a table may decide.</summary>
+    public virtual bool StatesDurability => false;
+
+    /// <summary>The name of the condition that is stated; null for none.</summary>
+    public string? Condition => IfMatch is not null ? HeaderNames.IfMatch : IfNoneMatch is not null ? HeaderNames.IfNoneMatch : null;
 
     /// <summary>How long the node may wait.</summary>
     public TimeSpan Wait { get; set; }

@@ -57,7 +57,7 @@ internal class NodeServices
     public AuditLog? Audit { get; init; }
 
     /// <summary>Tells who asks; null when nobody needs a token.</summary>
-    public Authenticator? Gatekeeper { get; init; }
+    public Authenticator? Authenticator { get; init; }
 
     /// <summary>Serves tables without a leader; null where there can be none.</summary>
     public LeaderlessNode? Leaderless { get; init; }

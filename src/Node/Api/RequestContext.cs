@@ -1,3 +1,7 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Routing;
+using RaftCluster.StateMachine;
+
 namespace RaftCluster.Node.Api;
 
 /// <summary>The circumstances of one request. A protocol derives its own call from this, so a request costs one object.</summary>
@@ -23,4 +27,37 @@ internal abstract class RequestContext
 
     /// <summary>Whether what the answer shows was confirmed as the newest: its staleness is then nothing.</summary>
     public bool IsFresh { get; set; }
+
+    /// <summary>The node whose answer was handed on; null for none.</summary>
+    public string? ForwardedTo { get; set; }
+
+    /// <summary>
+    /// Whether the request may be sent on again although nobody knows what became of it: done twice, it comes to the same. It
+    /// ends when its client leaves.
+    /// </summary>
+    public bool IsRepeatable { get; set; }
+
+    /// <summary>Whether all that it wants changed has idempotency keys: sent again, nothing is done twice.</summary>
+    public bool HasKeys { get; set; }
+
+    /// <summary>Whether something may come of it that its client must know of.</summary>
+    public abstract bool MayChange { get; }
+
+    /// <summary>
+    /// Gives the caller a result. Results come here instead of being returned, because awaiting one would cost each request another
+    /// state machine. A result's resources are good until this has ended.
+    /// </summary>
+    public abstract ValueTask AnswerAsync(Result result);
+
+    /// <summary>Gives the caller a refusal.</summary>
+    public virtual ValueTask RefuseAsync(Problem problem) => AnswerAsync(new Result.Refused(problem));
+
+    /// <summary>Sends the request to another node as it came, and hands that node's answer to the caller.</summary>
+    public abstract ValueTask<Forwarded> ForwardAsync(Member to, ReadOnlyMemory<byte> body, Deadline deadline);
+
+    /// <summary>Tells this request from another one with the same idempotency key.</summary>
+    public abstract Hash128 HashOf(ReadOnlySpan<byte> body);
+
+    /// <summary>Starts the time that the caller allows.</summary>
+    public Deadline StartDeadline() => Deadline.Start(Terms.Wait, Node.Time);
 }

@@ -1,8 +1,16 @@
+using RaftCluster.Node.Backups;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Leaderless;
+using RaftCluster.Node.Membership;
+using RaftCluster.Node.Sites;
+using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Leases;
+using RaftCluster.StateMachine.Locks;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>What came of a <see cref="Write"/>. Each protocol turns it into an answer of its own.</summary>
+/// <summary>The end of a request. Each protocol turns it into an answer of its own.</summary>
 internal abstract record Result
 {
     private Result()
@@ -47,6 +55,78 @@ internal abstract record Result
 
     /// <summary>A token was made. <paramref name="Token"/> is null unless this very request made its secret.</summary>
     public sealed record TokenMade(long Revision, long Version, string Name, TokenRow Row, string? Token) : Result;
+
+    /// <summary>The items of a batch were decided, each by itself.</summary>
+    public sealed record Batched(long Revision, BatchItem[] Items, Decision[] Decisions) : Result;
+
+    /// <summary>A table; only one that is built in has its size.</summary>
+    public sealed record TableFound(long Revision, Table Table, TableSize? Size) : Result;
+
+    /// <summary>The tables as of <paramref name="At"/>.</summary>
+    public sealed record TablesListed(long Revision, long At, IReadOnlyList<(Table Table, TableSize? Size)> Items) : Result;
+
+    /// <summary>A token.</summary>
+    public sealed record TokenFound(long Revision, NamedToken Token) : Result;
+
+    /// <summary>All tokens.</summary>
+    public sealed record TokensListed(long Revision, IReadOnlyList<NamedToken> Items) : Result;
+
+    /// <summary>A lock that is held, or guards rows.</summary>
+    public sealed record LockFound(long Revision, string Name, LockRow Row) : Result;
+
+    /// <summary>A page of locks, with only the lengths of their queues.</summary>
+    public sealed record LocksListed(long Revision, IReadOnlyList<(string Name, LockRow Row, int Waiting)> Items, string? Next) : Result;
+
+    /// <summary>A lease has a new term.</summary>
+    public sealed record LeaseKept(long Id, TimeSpan Ttl, TimeSpan Remaining) : Result;
+
+    /// <summary>A lease, and the first of the rows and locks on it.</summary>
+    public sealed record LeaseFound(long Revision, long Id, LeaseRecord Lease, TimeSpan Remaining, IReadOnlyList<RowName> Rows, bool HasMore) : Result;
+
+    /// <summary>The members, and whether the request added one.</summary>
+    public sealed record MembersListed(MembersBody Body, bool IsAdded) : Result;
+
+    /// <summary>The leader after an operator's request, and whether this node is drained if the request was about that.</summary>
+    public sealed record Led(Member? Leader, long Term, bool? IsDrained = null) : Result;
+
+    /// <summary>A backup is ready to be written out.</summary>
+    public sealed record BackupReady(PreparedBackup Backup) : Result;
+
+    /// <summary>Changes or rows for another site.</summary>
+    public sealed record SitePageRead(SitePage Page) : Result;
+
+    /// <summary>The linked sites, those that only tables name, and the numbers of open and lost conflicts.</summary>
+    public sealed record SitesListed(long Revision, OwnSite? Own, List<SiteStatus> Linked, List<string> Unlinked, long Open, long Lost) : Result;
+
+    /// <summary>The versions of a row. Only that of a shared table has a revision.</summary>
+    public sealed record VersionsFound(Table Table, ShownConflict Row, long? RowRevision = null) : Result;
+
+    /// <summary>A page of conflicts, and the first key of the next.</summary>
+    public sealed record ConflictsListed(Table Table, IReadOnlyList<ShownConflict> Items, byte[]? Next) : Result;
+
+    /// <summary>The copies have a row.</summary>
+    public sealed record CopyFound(Table Table, RowOutcome.Found Outcome) : Result;
+
+    /// <summary>The copies took a row. <paramref name="Key"/> is null unless it was made for the row.</summary>
+    public sealed record CopyWritten(string Table, string? Key, RowOutcome.Written Outcome) : Result;
+
+    /// <summary>The copies removed a row.</summary>
+    public sealed record CopyRemoved(RowOutcome.Removed Outcome) : Result;
+
+    /// <summary>The copies gave the first page of a range.</summary>
+    public sealed record CopyRange(Table Table, RangeQuery Query, CopyScan Scan) : Result;
+
+    /// <summary>Each node's copy of a table, and the hints that wait for each node.</summary>
+    public sealed record CopiesListed(string Table, IReadOnlyDictionary<string, int> Waiting, (string Node, CopyState? State)[] Items) : Result;
+
+    /// <summary>This copy was compared with each other one.</summary>
+    public sealed record CopiesCompared(string Table, (string Node, Compared Result)[] Items) : Result;
+
+    /// <summary>Another node's answer has gone to the caller already.</summary>
+    public sealed record AnsweredElsewhere : Result;
+
+    /// <summary>The caller forbids forwarding, and must ask the leader itself.</summary>
+    public sealed record Redirect(Member Leader) : Result;
 
     /// <summary>The request waits, as for a lock.</summary>
     public sealed record Pending(Task<Result> Final) : Result;

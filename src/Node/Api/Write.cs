@@ -44,6 +44,9 @@ internal abstract class Write : Change
     public bool IsTriedAnew(Decision decision) =>
         decision.Proposal is Proposal.Done { Outcome: Outcome.Replayed { First: var first } } && IsTriedAnew(first);
 
+    /// <summary>Whether a follower can tell what the outcome of <see cref="Change.Ahead"/> means. If not, the leader gets the whole request.</summary>
+    public virtual ValueTask<bool> CanConcludeAsync(RequestContext request, Outcome outcome, Deadline deadline) => new(true);
+
     /// <summary>The result of what the leader decided. It notes in the request whether that is fresh, and whether it is a replay.</summary>
     public Result ResultOf(RequestContext request, Decision decision)
     {

@@ -13,7 +13,7 @@ internal sealed partial class BackupKeeper : IAsyncDisposable
     private static readonly TimeSpan _longestPause = TimeSpan.FromMinutes(1);
 
     /// <summary>How long a backup waits until this copy has everything. A new replica may be sent all rows first.</summary>
-    private static readonly TimeSpan _longestProof = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan _readIndexTimeout = TimeSpan.FromSeconds(30);
 
     private readonly BackupSource _source;
     private readonly BackupSchedule _schedule;
@@ -124,7 +124,7 @@ internal sealed partial class BackupKeeper : IAsyncDisposable
 
     private async Task<BackupFolderFile> MakeAsync(BackupFolder folder, CancellationToken token)
     {
-        await ProveAsync(token).ConfigureAwait(false);
+        await WaitForReadIndexAsync(token).ConfigureAwait(false);
         await _source.EnterAsync(token).ConfigureAwait(false);
         try
         {
@@ -141,18 +141,18 @@ internal sealed partial class BackupKeeper : IAsyncDisposable
 
     /// <summary>Proves that this copy has everything that was acknowledged by now, as whoever asks for a backup is promised.</summary>
     /// <exception cref="IOException">It can't.</exception>
-    private async Task ProveAsync(CancellationToken token)
+    private async Task WaitForReadIndexAsync(CancellationToken token)
     {
         if (_consensus.Leadership.IsRebuilding)
         {
             throw new IOException("this node is being rebuilt from the others: it has no whole copy yet");
         }
 
-        using var limit = new CancellationTokenSource(_longestProof, _time);
+        using var limit = new CancellationTokenSource(_readIndexTimeout, _time);
         using var expiry = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, token);
-        var proof = await _consensus.ConfirmLeadershipAsync(expiry.Token).ConfigureAwait(false);
+        var readIndex = await _consensus.ConfirmLeadershipAsync(expiry.Token).ConfigureAwait(false);
         token.ThrowIfCancellationRequested();
-        if (proof is not { } leads)
+        if (readIndex is not { } leads)
         {
             throw new IOException("no leader could be confirmed, so nobody knows whether this copy has all that was acknowledged");
         }

@@ -9,10 +9,10 @@ namespace RaftCluster.Node.Consistency;
 public sealed class Freshness(TimeProvider time)
 {
     /// <summary>Null for none yet. A reference, so that the two numbers of a proof are never torn apart.</summary>
-    private Proof? _applied;
+    private AppliedReadIndex? _applied;
 
     /// <summary>How far behind the leader this copy is at most; null while nothing is known.</summary>
-    public TimeSpan? Staleness => Volatile.Read(ref _applied) is { } proof ? time.GetElapsedTime(proof.BegunAt) : null;
+    public TimeSpan? Staleness => Volatile.Read(ref _applied) is { } readIndex ? time.GetElapsedTime(readIndex.BegunAt) : null;
 
     /// <summary>Notes a proof whose index has been applied here.</summary>
     public void Note(ReadIndex applied)
@@ -23,10 +23,10 @@ public sealed class Freshness(TimeProvider time)
             return;
         }
 
-        var proof = new Proof(applied.BegunAt);
+        var readIndex = new AppliedReadIndex(applied.BegunAt);
         while (true)
         {
-            var before = Interlocked.CompareExchange(ref _applied, proof, seen);
+            var before = Interlocked.CompareExchange(ref _applied, readIndex, seen);
             if (ReferenceEquals(before, seen) || before!.BegunAt >= applied.BegunAt)
             {
                 return;
@@ -36,5 +36,5 @@ public sealed class Freshness(TimeProvider time)
         }
     }
 
-    private sealed record Proof(long BegunAt);
+    private sealed record AppliedReadIndex(long BegunAt);
 }

@@ -48,21 +48,21 @@ public sealed class ReadGate(IReadIndex consensus, IStateMachine store, Freshnes
     /// <summary>Proves leadership and waits until what was acknowledged before the proof is applied here.</summary>
     public async ValueTask<Passage> ConfirmAsync(CancellationToken cancellation)
     {
-        if (await consensus.ConfirmLeadershipAsync(cancellation) is not { } confirmation)
+        if (await consensus.ConfirmLeadershipAsync(cancellation) is not { } readIndex)
         {
             return Passage.NoLeader;
         }
 
         try
         {
-            await consensus.WaitForAppliedAsync(confirmation.Index, cancellation);
+            await consensus.WaitForAppliedAsync(readIndex.Index, cancellation);
         }
         catch (OperationCanceledException)
         {
             return Passage.NotCaughtUp;
         }
 
-        freshness.Note(confirmation);
+        freshness.Note(readIndex);
         return Passage.Open;
     }
 }

@@ -13,7 +13,7 @@ internal sealed record EtcdCall
     public Caller? Caller { get; init; }
 
     /// <summary>Tells who asks; null when nobody needs a token.</summary>
-    public Authenticator? Keeper { get; init; }
+    public Authenticator? Authenticator { get; init; }
 
     /// <summary>By what the client says who it is, for a leader that is asked, and for later.</summary>
     public Credentials Shown { get; init; }
@@ -35,8 +35,8 @@ internal sealed record EtcdCall
 
     /// <summary>The call with what its caller may do by now; null when its token was revoked.</summary>
     public EtcdCall? Renew() =>
-        Caller is null || Keeper is null ? this
-        : Keeper.Find(Shown) is not { } caller ? null
+        Caller is null || Authenticator is null ? this
+        : Authenticator.Find(Shown) is not { } caller ? null
         : caller == Caller ? this
         : this with { Caller = caller };
 

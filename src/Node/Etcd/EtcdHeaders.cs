@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Etcd;
 /// <param name="node">This node's name.</param>
 /// <param name="history">The cluster.</param>
 /// <param name="consensus">Tells the term.</param>
-internal sealed class EtcdHeaders(string node, History history, IConsensus consensus)
+internal sealed class EtcdHeaders(string node, History history, IClusterStatus consensus)
 {
     private readonly ulong _member = IdOf(node);
 

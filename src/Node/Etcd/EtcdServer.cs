@@ -147,7 +147,7 @@ internal sealed class EtcdServer(Http.Api api)
         var call = new EtcdCall
         {
             Caller = http.Caller,
-            Keeper = api.Gatekeeper,
+            Authenticator = api.Authenticator,
             Shown = shown,
             Audit = audit,
             IsForwarded = headers.ContainsKey(HeaderNames.ForwardedBy),

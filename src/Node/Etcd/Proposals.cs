@@ -7,17 +7,17 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Etcd;
 
-/// <summary>Proposes a transaction on the node that leads, whichever that is, once.</summary>
+/// <summary>Proposes the transactions of etcd's clients, and tells what came of them in etcd's terms.</summary>
 /// <param name="api">What the node consists of.</param>
 internal sealed class Proposals(Http.Api api)
 {
-    private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(20);
-
     /// <summary>A node that is cut off answers from its own copy after this time.</summary>
     private static readonly TimeSpan _catchUp = TimeSpan.FromSeconds(1);
 
     /// <summary>The newest revision that this node acknowledged to a writer.</summary>
     private long _acknowledged;
+
+    private Func<ProposalReach, Proposal?, (Outcome?, EtcdStatus?)>? _conclude;
 
     /// <summary>
     /// Waits until this node has the writes that it acknowledged. A follower answers before it applies, which etcd does not, so etcd's
@@ -41,81 +41,66 @@ internal sealed class Proposals(Http.Api api)
     /// Lets a new cluster begin at revision 1 when somebody asks where it is, as etcd does: to its clients 0 means no revision, and they
     /// would miss what comes first.
     /// </summary>
-    public async ValueTask BeginAsync(EtcdCall call)
+    /// <returns>Why it stays at 0; null when it has begun.</returns>
+    public async ValueTask<EtcdStatus?> BeginAsync(EtcdCall call)
     {
         if (api.Store.Applied.Revision > 0)
         {
-            return;
+            return null;
         }
 
         using var deadline = Deadline.Start(EtcdLimits.LongestWait, api.Time);
-        // Without a leader, or with a member of an earlier version, it stays at 0.
-        if (await ProposeAsync(EntryCodec.EncodeTransaction(Compaction.Of(1, raises: true)), call with { Deadline = deadline }) is (not null, _))
+        call = call with { Deadline = deadline };
+        var (outcome, refusal) = await ProposeAsync(EntryCodec.EncodeTransaction(Compaction.Of(1, raises: true)), call);
+        if (refusal == EtcdStatus.NotCapable)
         {
-            await api.Gate.WaitForRevisionAsync(1, deadline.Token);
+            (outcome, refusal) = await GrantAndEndAsync(call);
         }
+
+        if (outcome is not null)
+        {
+            await api.Gate.WaitForRevisionAsync(outcome.Revision, deadline.Token);
+        }
+
+        return refusal;
     }
 
     /// <summary>Proposes.</summary>
     /// <param name="transaction">The transaction as <see cref="EntryCodec"/> encodes it.</param>
     /// <param name="call">The request.</param>
     /// <returns>What it did; or why nothing is known of it, or <see cref="LeaderCalls.AskLeader"/> when the leader must see the request itself.</returns>
-    public async ValueTask<(Outcome? Outcome, EtcdStatus? Refusal)> ProposeAsync(ReadOnlyMemory<byte> transaction, EtcdCall call)
+    public ValueTask<(Outcome? Outcome, EtcdStatus? Refusal)> ProposeAsync(ReadOnlyMemory<byte> transaction, EtcdCall call) =>
+        ProposalPath.RunAsync(api, transaction, call.IsForwarded, call.Deadline, _conclude ??= Conclude);
+
+    private (Outcome?, EtcdStatus?) Conclude(ProposalReach end, Proposal? proposal)
     {
-        var deadline = call.Deadline;
-        while (true)
+        if (proposal is Proposal.Done done)
         {
-            Proposal proposal;
-            if (api.Consensus.Leadership.Role == Role.Leader)
-            {
-                if (RoomForWrites.Refuse(api, transaction.Span) is not null)
-                {
-                    return (null, EtcdStatus.NoSpace);
-                }
-
-                proposal = await api.Consensus.ProposeAsync(transaction, Durability.Quorum, deadline.Token);
-            }
-            else if (call.IsForwarded)
-            {
-                return (null, EtcdStatus.NotLeader);
-            }
-            else if (await FindLeaderAsync(deadline) is not { } leader)
-            {
-                return (null, EtcdStatus.NoLeader);
-            }
-            else if (leader.Id == api.Options.Node)
-            {
-                await PauseAsync(leader, deadline);
-                continue;
-            }
-            else if (await api.Consensus.ProposeToAsync(leader, [transaction], deadline.LeftForLeader, deadline.Token) is { } answers)
-            {
-                proposal = answers[0];
-            }
-            else
-            {
-                return (null, LeaderCalls.AskLeader);
-            }
-
-            switch (proposal)
-            {
-                case Proposal.Done done:
-                    Acknowledge(done.Outcome.Revision);
-                    return RefusalOf(done.Outcome) is { } refusal ? (null, refusal) : (done.Outcome, null);
-                case Proposal.NotLeader when !deadline.IsOver:
-                    // Nothing was done: whoever leads next gets it.
-                    await PauseAsync(api.Consensus.Leadership.Leader, deadline);
-                    break;
-                case Proposal.NotLeader:
-                    return (null, EtcdStatus.LeaderChanged);
-                case Proposal.Overloaded:
-                    return (null, EtcdStatus.TooManyRequests);
-                case Proposal.TooNew:
-                    return (null, EtcdStatus.NotCapable);
-                default:
-                    return (null, EtcdStatus.TimedOut);
-            }
+            Acknowledge(done.Outcome.Revision);
+            return RefusalOf(done.Outcome) is { } refusal ? (null, refusal) : (done.Outcome, null);
         }
+
+        return (null, (end, proposal) switch
+        {
+            (ProposalReach.NoRoom, _) => EtcdStatus.NoSpace,
+            (ProposalReach.NotLeader, _) => EtcdStatus.NotLeader,
+            (ProposalReach.NoLeader, _) => EtcdStatus.NoLeader,
+            (ProposalReach.NeedsRequest, _) => LeaderCalls.AskLeader,
+            (_, Proposal.NotLeader) => EtcdStatus.LeaderChanged,
+            (_, Proposal.Overloaded) => EtcdStatus.TooManyRequests,
+            (_, Proposal.TooNew) => EtcdStatus.NotCapable,
+            _ => EtcdStatus.TimedOut,
+        });
+    }
+
+    /// <summary>Makes revisions in a way that members of an earlier version know: a lease that ends at once leaves nothing behind.</summary>
+    private async ValueTask<(Outcome? Outcome, EtcdStatus? Refusal)> GrantAndEndAsync(EtcdCall call)
+    {
+        var granted = await ProposeAsync(
+            EntryCodec.EncodeTransaction(Transaction.Of(new Operation.GrantLease(EtcdLimits.ShortestLease * 1000, Owner: null))), call);
+        return granted.Outcome is Outcome.Transacted { Results: [OperationResult.LeaseGranted lease] }
+            ? await ProposeAsync(EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([lease.Id], Term: 0))), call)
+            : granted;
     }
 
     private void Acknowledge(long revision)
@@ -123,30 +108,6 @@ internal sealed class Proposals(Http.Api api)
         for (var known = Volatile.Read(ref _acknowledged); known < revision;)
         {
             known = Interlocked.CompareExchange(ref _acknowledged, revision, known);
-        }
-    }
-
-    private async ValueTask<Member?> FindLeaderAsync(Deadline deadline)
-    {
-        try
-        {
-            return await api.Consensus.WaitForLeaderAsync(deadline.Token);
-        }
-        catch (OperationCanceledException)
-        {
-            return null;
-        }
-    }
-
-    private async ValueTask PauseAsync(Member? known, Deadline deadline)
-    {
-        try
-        {
-            await api.Consensus.WaitForChangeAsync(known, _pause, deadline.Token);
-        }
-        catch (OperationCanceledException)
-        {
-            // The next look finds that the time is over.
         }
     }
 

@@ -10,7 +10,7 @@ internal static partial class ClusterJoin
 {
     private static readonly TimeSpan _firstPause = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan _longestPause = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan _checkPatience = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan _checkTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>Joins, however long that takes; the folder is the node's own then.</summary>
     /// <param name="options">The node's options.</param>
@@ -53,7 +53,7 @@ internal static partial class ClusterJoin
     {
         using var client = new MembersClient(options.Security, static () => []);
         using var expiry = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        expiry.CancelAfter(_checkPatience);
+        expiry.CancelAfter(_checkTimeout);
         // What --join names may be this node, or be away.
         var others = options.Members.Where(member => member.Id != options.Node).Select(member => member.Url).Prepend(options.Join!).Distinct();
         var found = await Task.WhenAll(others.Select(async at =>
@@ -78,7 +78,7 @@ internal static partial class ClusterJoin
     public static async Task<StartFault?> CheckAsync(NodeOptions options, DataFolder folder)
     {
         using var client = new MembersClient(options.Security, static () => []);
-        using var expiry = new CancellationTokenSource(_checkPatience);
+        using var expiry = new CancellationTokenSource(_checkTimeout);
         try
         {
             return await client.ListAsync(options.Join!, expiry.Token) is MembersReply.Done { Members: var members }

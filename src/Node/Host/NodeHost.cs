@@ -7,6 +7,7 @@ using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Connections;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Elections;
+using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Consensus.Raft;
 using RaftCluster.Node.Consensus.Rehearsals;
 using RaftCluster.Node.Consensus.Snapshots;
@@ -43,9 +44,10 @@ internal sealed partial class NodeHost(
     /// <summary>Whose methods a node first waits in when it leads, or ceases to.</summary>
     private static readonly Type[] _ofLeaders =
     [
-        typeof(Dispatcher), typeof(WriteRow), typeof(Writes), typeof(Proposals), typeof(Proposer), typeof(PersistentLog),
-        typeof(HandOver), typeof(ConsensusNode), typeof(FollowerReadIndex), typeof(LeaseKeeper), typeof(LeaderWatch), typeof(VoterMatches),
-        typeof(Ballots), typeof(RaftNode),
+        typeof(Dispatcher), typeof(WriteRow), typeof(WritePath), typeof(Proposals), typeof(Proposer), typeof(PersistentLog),
+        typeof(HandOver), typeof(ConsensusParts), typeof(FollowerReadIndex), typeof(LeaseKeeper), typeof(LeaderWatch), typeof(VoterMatches),
+        typeof(Ballots), typeof(RaftNode), typeof(KnownLeader), typeof(LeadershipChanges), typeof(ClusterReadIndex), typeof(PeerService),
+        typeof(ConfigurationWatch), typeof(StateVersionGate),
     ];
 
     /// <summary>How long each step of a stop may take before it is cut short.</summary>
@@ -133,12 +135,12 @@ internal sealed partial class NodeHost(
             store.LeaseListener = leases;
             var connections = new NodeConnections(ConnectionLimits.OfProcess(options.MaxConnections), logging, time);
             await using var leaderless = new LeaderlessNode(
-                LeaderlessOptions.Of(options, folder.Path, space), consensus, store, consensus.Clock, logging.CreateLogger("RaftCluster.Node.Leaderless"));
+                LeaderlessOptions.Of(options, folder.Path, space), consensus.CopyHolders, store, consensus.Clock, logging.CreateLogger("RaftCluster.Node.Leaderless"));
             await using var peers = await PeerListener.StartAsync(
                 options.PeerEndPoint, consensus.ServePeerAsync, logging, time, connections.Peers, options.Security.Certificates?.ForPeers);
             var history = new History(options.ClusterId, folder.Identity.Epoch);
             using var backups = new BackupSource(options, history, consensus, store, consensus, consensus.Clock) { GatherCopies = leaderless.GatherAsync };
-            await using var api = await ApiServer.StartAsync(
+            await using var api = await StartApiAsync(
                 options, history, consensus, store, leases, backups, folder.CheckWritable, logging, time, space, diagnosis, audit, connections, leaderless);
             await consensus.StartAsync();
             leases.Start();

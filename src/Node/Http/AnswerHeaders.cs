@@ -9,9 +9,9 @@ namespace RaftCluster.Node.Http;
 /// The headers that every answer carries. Their texts are kept as long as what they say stays the same: most answers
 /// of a busy node differ in nothing but the revision, and many reads not even in that.
 /// </summary>
-internal sealed class AnswerHeaders(string node, IConsensus consensus, Freshness freshness, History history)
+internal sealed class AnswerHeaders(string node, IClusterStatus consensus, Freshness freshness, History history)
 {
-    private StandingText? _standing;
+    private LeadershipText? _leadership;
     private RevisionText _revision = RevisionText.Of(0, history);
 
     /// <summary>Sets them.</summary>
@@ -27,7 +27,7 @@ internal sealed class AnswerHeaders(string node, IConsensus consensus, Freshness
         var text = Of(revision);
         headers[HeaderNames.Revision] = text.Revision;
         headers[HeaderNames.Session] = seen > revision ? history.At(seen).ToString() : text.Session;
-        SetStanding(headers);
+        SetLeadership(headers);
         if (linearizable)
         {
             headers[HeaderNames.Staleness] = "0";
@@ -39,36 +39,36 @@ internal sealed class AnswerHeaders(string node, IConsensus consensus, Freshness
     }
 
     /// <summary>Sets those that say whom the client talks to, on an answer that the leader gave.</summary>
-    public void SetRelayed(IHeaderDictionary headers)
+    public void SetForwarded(IHeaderDictionary headers)
     {
         headers[HeaderNames.Node] = node;
-        headers[HeaderNames.Role] = Standing().Role;
+        headers[HeaderNames.Role] = Leadership().Role;
     }
 
-    private void SetStanding(IHeaderDictionary headers)
+    private void SetLeadership(IHeaderDictionary headers)
     {
-        var standing = Standing();
-        headers[HeaderNames.Term] = standing.Term;
+        var leadership = Leadership();
+        headers[HeaderNames.Term] = leadership.Term;
         headers[HeaderNames.Node] = node;
-        headers[HeaderNames.Role] = standing.Role;
-        if (standing.Leader is { } leader)
+        headers[HeaderNames.Role] = leadership.Role;
+        if (leadership.Leader is { } leader)
         {
             headers[HeaderNames.Leader] = leader;
         }
     }
 
-    private StandingText Standing()
+    private LeadershipText Leadership()
     {
         var leadership = consensus.Leadership;
-        var text = _standing;
+        var text = _leadership;
         if (text is null || text.Of != leadership)
         {
-            text = new StandingText(
+            text = new LeadershipText(
                 leadership,
                 Statuses.Text(leadership.Role),
                 leadership.Leader?.Id,
                 leadership.Term.ToString(CultureInfo.InvariantCulture));
-            _standing = text;
+            _leadership = text;
         }
 
         return text;
@@ -86,7 +86,7 @@ internal sealed class AnswerHeaders(string node, IConsensus consensus, Freshness
         return text;
     }
 
-    private sealed record StandingText(LeadershipInfo Of, string Role, string? Leader, string Term);
+    private sealed record LeadershipText(LeadershipInfo Of, string Role, string? Leader, string Term);
 
     private sealed record RevisionText(long Number, string Revision, string Session)
     {

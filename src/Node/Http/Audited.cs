@@ -143,7 +143,7 @@ internal static partial class Audited
             StatusCodes.Status202Accepted => ("accepted", null),
             < StatusCodes.Status300MultipleChoices => (AuditLog.Applied, null),
             < StatusCodes.Status400BadRequest => (AuditLog.NotApplied, null),
-            _ => OutcomeOf(call.RelayedRefusal.Span),
+            _ => OutcomeOf(call.ForwardedRefusal.Span),
         };
     }
 

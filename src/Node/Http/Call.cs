@@ -6,8 +6,10 @@ using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Consistency;
+using RaftCluster.Node.Routing;
 using RaftCluster.Node.Rpc;
 using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;
 
@@ -51,11 +53,8 @@ internal sealed class Call(HttpContext http, Api api, RequestTarget target) : Re
     /// <summary>Whether this node ended the connection before the answer was whole.</summary>
     public bool IsCutOff { get; private set; }
 
-    /// <summary>The node whose answer was handed on; null for none.</summary>
-    public string? ForwardedTo { get; set; }
-
     /// <summary>The body of its answer when that was a refusal; otherwise empty.</summary>
-    public ReadOnlyMemory<byte> RelayedRefusal { get; set; }
+    public ReadOnlyMemory<byte> ForwardedRefusal { get; set; }
 
     /// <summary>The path and the query as they came.</summary>
     public RequestTarget Target => target;
@@ -65,15 +64,6 @@ internal sealed class Call(HttpContext http, Api api, RequestTarget target) : Re
 
     /// <summary>What this node adds to the target of a request that goes on.</summary>
     private string Added { get; set; } = "";
-
-    /// <summary>
-    /// Whether the request may be sent on again although nobody knows what became of it: done twice, it comes to the same. It
-    /// ends when its client leaves.
-    /// </summary>
-    public bool IsRepeatable { get; set; }
-
-    /// <summary>Whether all that it wants changed has idempotency keys: sent again, nothing is done twice.</summary>
-    public bool HasKeys { get; set; }
 
     /// <summary>Adds a parameter to the target of a request that goes on, for what this node decided.</summary>
     public void Add(string name, string value) =>
@@ -118,8 +108,14 @@ internal sealed class Call(HttpContext http, Api api, RequestTarget target) : Re
     /// <summary>Whether it was found to change nothing, though its verb may.</summary>
     public bool OnlyReads { get; set; }
 
-    /// <summary>Whether something may come of it that its client must know of.</summary>
-    public bool MayChange => IsWrite && !OnlyReads;
+    public override bool MayChange => IsWrite && !OnlyReads;
+
+    public override ValueTask AnswerAsync(Result result) => ResultAnswers.ShowAsync(this, result);
+
+    public override ValueTask<Forwarded> ForwardAsync(Member to, ReadOnlyMemory<byte> body, Deadline deadline) =>
+        api.Forwarder.SendAsync(this, to, body, deadline);
+
+    public override Hash128 HashOf(ReadOnlySpan<byte> body) => RequestHash.Of(this, body);
 
     /// <summary>Whether the terms were read: not when they, or the path, were refused.</summary>
     public bool HasTerms => _terms is not null;
@@ -179,7 +175,7 @@ internal sealed class Call(HttpContext http, Api api, RequestTarget target) : Re
                 : 0;
 
     /// <summary>Answers with a refusal (RFC 9457).</summary>
-    public ValueTask RefuseAsync(Problem problem)
+    public override ValueTask RefuseAsync(Problem problem)
     {
         if (Response.HasStarted)
         {

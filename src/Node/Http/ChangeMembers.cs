@@ -14,7 +14,7 @@ internal static class ChangeMembers
     /// <summary>Answers <c>GET /v1/members</c>.</summary>
     public static ValueTask ShowAsync(Call call) => call.Query.RefuseRest() is { } problem
         ? call.RefuseAsync(problem)
-        : AnswerAsync(call, change: null, body: default);
+        : ClusterRequests.ChangeMembersAsync(call, change: null, body: default);
 
     /// <summary>Answers <c>POST /v1/members</c>.</summary>
     public static async ValueTask AddAsync(Call call)
@@ -28,7 +28,7 @@ internal static class ChangeMembers
             return;
         }
 
-        await AnswerAsync(call, addition, body);
+        await ClusterRequests.ChangeMembersAsync(call, addition, body);
     }
 
     /// <summary>Answers <c>PATCH /v1/members/{id}</c>.</summary>
@@ -43,43 +43,18 @@ internal static class ChangeMembers
             return;
         }
 
-        await AnswerAsync(call, alteration, body);
+        await ClusterRequests.ChangeMembersAsync(call, alteration, body);
     }
 
     /// <summary>Answers <c>DELETE /v1/members/{id}</c>.</summary>
     public static ValueTask RemoveAsync(Call call) => (NameFault(call) ?? call.Query.RefuseRest()) is { } problem
         ? call.RefuseAsync(problem)
-        : AnswerAsync(call, new MemberChange.Remove(Routes.MemberOf(call)), body: default);
+        : ClusterRequests.ChangeMembersAsync(call, new MemberChange.Remove(Routes.MemberOf(call)), body: default);
 
-    private static ValueTask AnswerAsync(Call call, MemberChange? change, ReadOnlyMemory<byte> body) => LeaderCalls.AnswerAsync(
-        call,
-        async (call, cancellation) =>
-        {
-            var answer = change is null ? null : await call.Api.Consensus.ChangeMembersAsync(change, cancellation);
-            if (answer is MembershipAnswer.NotLeader)
-            {
-                return false;
-            }
-
-            await ShowAsync(call, answer);
-            return true;
-        },
-        body,
-        // Sent again, a change whose fate is not known might be made twice.
-        isRepeatable: false);
-
-    private static ValueTask ShowAsync(Call call, MembershipAnswer? answer) => answer switch
+    public static ValueTask ShowMembersAsync(Call call, Result.MembersListed members)
     {
-        null => ShowMembersAsync(call, StatusCodes.Status200OK),
-        MembershipAnswer.Done { Changed: true } when call.Method == HttpMethods.Post => ShowMembersAsync(call, StatusCodes.Status201Created),
-        MembershipAnswer.Done => ShowMembersAsync(call, StatusCodes.Status200OK),
-        _ => call.RefuseAsync(ClusterRequests.ProblemOf(answer)),
-    };
-
-    private static ValueTask ShowMembersAsync(Call call, int code)
-    {
-        var body = JsonSerializer.SerializeToUtf8Bytes(ClusterRequests.Members(call.Api), MembersJson.Default.MembersBody);
-        call.SetHeaders(code, call.Api.Store.Applied.Revision);
+        var body = JsonSerializer.SerializeToUtf8Bytes(members.Body, MembersJson.Default.MembersBody);
+        call.SetHeaders(members.IsAdded ? StatusCodes.Status201Created : StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         call.Response.ContentType = "application/json";
         call.Response.Headers.CacheControl = "no-store";
         return call.EndAsync(body);

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Globalization;
 using System.Text.Json;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Backups;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
@@ -56,7 +57,7 @@ internal static class ClusterView
             // One reading of the store, so that index, revision and hash belong together.
             json.WriteNumber("appliedIndex", applied.Index);
             json.WriteNumber("revision", applied.Revision);
-            json.WriteNumber("oldestRevision", OldestRevision(api));
+            json.WriteNumber("oldestRevision", KeptHistory.OldestRevision(api));
             json.WriteString("stateHash", applied.StateHash.ToString());
             json.WriteString("version", Product.Version);
             json.WriteString("started", Product.Started);
@@ -128,12 +129,6 @@ internal static class ClusterView
         json.WriteNumber("backups", usage.Backups);
         json.WriteNumber("other", usage.Other);
         json.WriteEndObject();
-    }
-
-    private static long OldestRevision(Api api)
-    {
-        using var view = api.Store.Read();
-        return view.OldestRevision;
     }
 
     private static void Write(Utf8JsonWriter json, BackupReport report)

@@ -33,11 +33,11 @@ internal static class CompactHistory
             problem ??= Read(request!.Json, out revision, out age, out raises);
             await (problem is not null
                 ? call.RefuseAsync(problem)
-                : Writes.AnswerAsync(call, new HistoryCompaction(revision, age, raises), request!.Body));
+                : WritePath.RunAsync(call, new HistoryCompaction(revision, age, raises), request!.Body));
         }
     }
 
-    private static Problem? Refuse(RequestTerms terms) => DeleteRange.Conditions(terms) is { } header
+    private static Problem? Refuse(RequestTerms terms) => terms.Condition is { } header
         ? Problem.Malformed(header, $"{header} is about one row; history has no entity tag")
         : null;
 

@@ -21,7 +21,7 @@ internal static class DeleteRange
             ({ Length: > 0 }, true) => Problem.Malformed("all", "all and a prefix are both stated: which rows are meant?"),
             _ => null,
         };
-        problem ??= Conditions(call.Terms) is { } header
+        problem ??= call.Terms.Condition is { } header
             ? Problem.Malformed(header, $"{header} is about one row; a range has no entity tag")
             : null;
         if (problem is not null)
@@ -29,12 +29,6 @@ internal static class DeleteRange
             return call.RefuseAsync(problem);
         }
 
-        return Writes.AnswerAsync(call, new RangeWrite(table, KeyRange.Prefix(prefix)), body: default);
+        return WritePath.RunAsync(call, new RangeWrite(table, KeyRange.Prefix(prefix)), body: default);
     }
-
-    /// <summary>The condition that a request for a range must not have; null for none.</summary>
-    public static string? Conditions(RequestTerms terms) =>
-        terms.IfMatch is not null ? HeaderNames.IfMatch
-        : terms.IfNoneMatch is not null ? HeaderNames.IfNoneMatch
-        : null;
 }

@@ -102,7 +102,7 @@ internal sealed class Forwarder : IDisposable
         {
             CopyAnswer(call, answer);
             call.ForwardedTo = leader.Id;
-            call.RelayedRefusal = answer.IsSuccessStatusCode ? default : whole;
+            call.ForwardedRefusal = answer.IsSuccessStatusCode ? default : whole;
             if (whole is not null)
             {
                 call.Response.ContentLength = call.IsHead ? answer.Content.Headers.ContentLength : whole.Length;
@@ -271,7 +271,7 @@ internal sealed class Forwarder : IDisposable
             headers[name] = values.Count == 1 ? values.ToString() : new StringValues([.. values]);
         }
 
-        call.Api.Headers.SetRelayed(headers);
+        call.Api.Headers.SetForwarded(headers);
     }
 
     private static bool IsOfConnection(string name) =>

@@ -7,7 +7,6 @@ using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Diagnosis;
-using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;
 
@@ -110,14 +109,13 @@ internal static class NodeView
 
     private static void WriteHistory(Utf8JsonWriter json, Api api)
     {
-        using var rows = api.Store.Read();
+        var history = KeptHistory.Of(api);
         json.WriteStartObject("history");
-        json.WriteNumber("oldestRevision", rows.OldestRevision);
-        json.WriteNumber("revision", rows.Position.Revision);
-        using var walk = rows.Changes(new ChangePlace(rows.OldestRevision, 0));
-        if (walk.NextTransaction())
+        json.WriteNumber("oldestRevision", history.Oldest);
+        json.WriteNumber("revision", history.Newest);
+        if (history.OldestAt is { } at)
         {
-            json.WriteString("oldestAt", DateTimeOffset.UnixEpoch.AddTicks(walk.Time * TimeSpan.TicksPerMicrosecond));
+            json.WriteString("oldestAt", at);
         }
 
         json.WriteEndObject();

@@ -23,7 +23,7 @@ internal static class RangeParameters
     public static readonly string[] ParametersOfTables = [.. Parameters, "where"];
 
     /// <summary>The most filters.</summary>
-    private const int MostFilters = 16;
+    public const int MostFilters = 16;
 
     /// <summary>Reads the query.</summary>
     /// <param name="query">The request's parameters.</param>

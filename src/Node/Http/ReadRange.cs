@@ -13,12 +13,12 @@ internal sealed class ReadRange(RangeQuery asked) : RowsRead
         var problem = TablePath.Read(call, out var table);
         RangeQuery query = new();
         problem ??= RangeParameters.Read(in call.Query, table, call.Api.History, out query);
-        problem ??= DeleteRange.Conditions(call.Terms) is { } header
+        problem ??= call.Terms.Condition is { } header
             ? Problem.Malformed(header, $"{header} is about one row; a range has no entity tag")
             : null;
         return problem is not null
             ? call.RefuseAsync(problem)
-            : Reads.AnswerAsync(call, new ReadRange(query)
+            : ReadPath.RunAsync(call, new ReadRange(query)
             {
                 Revision = query.After?.Revision ?? query.Revision,
                 RevisionField = query.After is null ? "rev" : "after",
@@ -28,11 +28,11 @@ internal sealed class ReadRange(RangeQuery asked) : RowsRead
     /// <inheritdoc/>
     public override ValueTask ShowAsync(Call call, IRowReader view)
     {
-        if (call.Api.Leaderless?.Tables.FindLeaderless(asked.Table) is { } made)
+        if (RequestRouter.Leaderless(call.Api, asked.Table) is { } made)
         {
             // It was made while this request came here.
             view.Dispose();
-            return Leaderless.CopiedRows.ListAsync(call, made, asked, terms: default);
+            return CopyTerms.OfRead(call, made, n: null, out var terms) is { } wrong ? call.RefuseAsync(wrong) : CopyScan.RunAsync(call, made, asked, terms);
         }
 
         var scan = new RangeScan(asked, this);
@@ -116,14 +116,14 @@ internal sealed class ReadRange(RangeQuery asked) : RowsRead
                 return;
             }
 
-            view = call.Api.Store.Read();
-            if (revision < view.OldestRevision)
+            if (RangeScan.NextView(call, revision) is not { } newer)
             {
                 // The rest is gone, and what is out can't be taken back.
-                view.Dispose();
                 call.Abort();
                 return;
             }
+
+            view = newer;
         }
 
         rows.End(slice.HasMore ? new PageToken(revision, asked.Hash, slice.LastKey).ToString() : null);

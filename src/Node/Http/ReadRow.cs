@@ -20,7 +20,7 @@ internal sealed class ReadRow(string table, byte[] key) : RowsRead
         problem ??= call.Query.RefuseRest("rev");
         return problem is not null
             ? call.RefuseAsync(problem)
-            : Reads.AnswerAsync(call, new ReadRow(table, key) { Revision = revision });
+            : ReadPath.RunAsync(call, new ReadRow(table, key) { Revision = revision });
     }
 
     /// <inheritdoc/>

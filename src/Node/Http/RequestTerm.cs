@@ -40,16 +40,6 @@ internal enum RequestTerm
     OfAnswers,
 }
 
-/// <summary>Which site answers for a row that one site alone writes.</summary>
-internal enum SiteTerm
-{
-    /// <summary>The one that was asked.</summary>
-    Here,
-
-    /// <summary>The one that writes the row.</summary>
-    Home,
-}
-
 /// <summary>The names of the request's terms, as headers and as parameters.</summary>
 internal static class RequestTermNames
 {

@@ -22,20 +22,12 @@ internal sealed class RequestTerms : CallerTerms
 
     private RequestTerms(History history, TimeSpan wait) => (_history, Wait) = (history, wait);
 
-    /// <summary>Whether a follower must not forward but name the leader.</summary>
-    public bool NeverForward { get; private set; }
-
-    /// <summary>What it asks of the copies of a table without a leader; null for nothing.</summary>
-    public Leaderless.CopyTerms? Copies { get; private set; }
-
-    /// <summary>Which site is to answer for a row that one site alone writes; null when it does not say.</summary>
-    public SiteTerm? Site { get; private set; }
-
     /// <summary>What the parameter <c>wait</c> said, on whatever node the request came to; null when it was not stated.</summary>
     public TimeSpan? WaitParameter { get; private set; }
 
-    /// <summary>Whether the request itself states its consistency or its durability, which otherwise a table may decide.</summary>
-    public bool States(RequestTerm term) => (_stated & (1u << (int)term)) != 0;
+    public override bool StatesConsistency => (_stated & (1u << (int)RequestTerm.Consistency)) != 0;
+
+    public override bool StatesDurability => (_stated & (1u << (int)RequestTerm.Durability)) != 0;
 
     /// <summary>Reads the headers, and takes the parameters that stand for headers.</summary>
     /// <param name="headers">The request's headers.</param>
@@ -146,7 +138,7 @@ internal sealed class RequestTerms : CallerTerms
             case RequestTerm.IdempotencyKey:
                 return SetIdempotencyKey(name, value);
             case RequestTerm.W or RequestTerm.R or RequestTerm.Sloppy or RequestTerm.Resolve:
-                return (Copies ??= new Leaderless.CopyTerms(name)).Set(term, name, value);
+                return Leaderless.CopyParameters.Set(Copies ??= new CopyTerms(name), term, name, value);
             case RequestTerm.Site when value is "home" or "here":
                 Site = value == "home" ? SiteTerm.Home : SiteTerm.Here;
                 return null;

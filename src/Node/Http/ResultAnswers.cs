@@ -1,21 +1,28 @@
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Http.Access;
+using RaftCluster.Node.Http.Batches;
+using RaftCluster.Node.Http.Conflicts;
+using RaftCluster.Node.Http.Leaderless;
 using RaftCluster.Node.Http.Leases;
 using RaftCluster.Node.Http.Locks;
+using RaftCluster.Node.Http.Sites;
 using RaftCluster.Node.Http.Transactions;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>Turns the result of a write into status, headers and body.</summary>
+/// <summary>Turns a result into status, headers and body.</summary>
 internal static class ResultAnswers
 {
     /// <summary>Answers with a result.</summary>
     public static ValueTask ShowAsync(Call call, Result result) => result switch
     {
         Result.Written written => RowAnswers.WrittenAsync(call, written.Revision, written.Version, written.Lease, written.WasThere),
-        Result.Transacted transacted => ShowAsync(call, transacted),
+        Result.Transacted transacted => Transact.ShowAsync(call, transacted, view: null),
+        Result.AnsweredElsewhere => default,
         Result.Deleted deleted => RowAnswers.DeletedAsync(call, deleted.Revision),
         Result.Refused refused => call.RefuseAsync(refused.Problem),
         Result.Accepted accepted => ShowAsync(call, accepted),
@@ -27,14 +34,50 @@ internal static class ResultAnswers
         Result.LockReleased released => OkAsync(call, released.Revision, "\"released\":true"),
         Result.Compacted compacted => OkAsync(call, compacted.Revision, $"\"oldestRevision\":{compacted.OldestRevision}"),
         Result.TokenMade made => ShowAsync(call, made),
-        Result.Pending pending => AwaitAsync(call, pending),
-        Result.Again => default,
-        Result.NotLeader => Forwards.RefuseAsync(call),
+        Result.Batched batched => WriteBatch.ShowAsync(call, batched),
+        Result.TableFound found => ReadTable.ShowAsync(call, found),
+        Result.TablesListed listed => ReadTables.ShowAsync(call, listed),
+        Result.TokenFound found => ReadTokens.ShowAsync(call, found),
+        Result.TokensListed listed => ReadTokens.ShowAsync(call, listed),
+        Result.LockFound found => ReadLock.ShowAsync(call, found),
+        Result.LocksListed listed => ReadLocks.ShowAsync(call, listed),
+        Result.LeaseKept kept => KeepLease.ShowAsync(call, kept),
+        Result.LeaseFound found => ReadLease.ShowAsync(call, found),
+        Result.MembersListed listed => ChangeMembers.ShowMembersAsync(call, listed),
+        Result.Led led => LeadershipAnswer.ShowAsync(call, led),
+        Result.BackupReady ready => Snapshot.ShowAsync(call, ready),
+        Result.SitePageRead read => SiteFeed.ShowAsync(call, read),
+        Result.SitesListed listed => SiteList.ShowAsync(call, listed),
+        Result.VersionsFound found => VersionAnswers.ShowAsync(call, found),
+        Result.ConflictsListed listed => ConflictList.ShowAsync(call, listed),
+        Result.CopyFound found => CopiedRow.ShowAsync(call, found),
+        Result.CopyWritten written => CopiedRow.ShowAsync(call, written),
+        Result.CopyRemoved removed => CopiedRow.ShowAsync(call, removed),
+        Result.CopyRange range => CopiedRows.ShowAsync(call, range),
+        Result.CopiesListed listed => TableCopies.ShowAsync(call, listed),
+        Result.CopiesCompared compared => TableCopies.ShowAsync(call, compared),
+        Result.NotLeader => RefuseForwardedAsync(call),
+        Result.Redirect redirect => RedirectAsync(call, redirect.Leader),
         Result.Abandoned => AbortAsync(call),
         _ => throw new InvariantException($"no answer for {result}"),
     };
 
-    private static async ValueTask AwaitAsync(Call call, Result.Pending pending) => await ShowAsync(call, await pending.Final);
+    /// <summary>The header tells the node that forwarded the request to look for the leader again.</summary>
+    private static ValueTask RefuseForwardedAsync(Call call)
+    {
+        var answered = call.RefuseAsync(
+            new Problem(ProblemCode.NoLeader, $"{call.Api.Options.Node} does not lead") { Retryable = true });
+        call.Response.Headers[HeaderNames.ForwardRefused] = "true";
+        return answered;
+    }
+
+    private static ValueTask RedirectAsync(Call call, Member leader)
+    {
+        call.SetHeaders(StatusCodes.Status307TemporaryRedirect, call.Api.Store.Applied.Revision);
+        call.Response.Headers.Location = Addresses.Show(leader.Url) + call.RawTarget;
+        call.Response.ContentLength = 0;
+        return default;
+    }
 
     private static ValueTask AbortAsync(Call call)
     {
@@ -46,12 +89,6 @@ internal static class ResultAnswers
     {
         call.SetHeaders(StatusCodes.Status200OK, revision);
         return call.EndJsonAsync($"{{\"revision\":{revision},{members}}}");
-    }
-
-    private static ValueTask ShowAsync(Call call, Result.Transacted transacted)
-    {
-        using var rows = call.Api.Store.Read();
-        return Transact.ShowAsync(call, transacted, rows);
     }
 
     private static ValueTask ShowAsync(Call call, Result.Inserted made)

@@ -51,7 +51,7 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
             {
                 call.Verb = at;
                 call.IsOfRows = IsOfRows;
-                return call.Api.Gatekeeper is { } keeper && (call.IsWrite ? ToWrite : ToRead) is not Right.None and var right
+                return call.Api.Authenticator is { } keeper && (call.IsWrite ? ToWrite : ToRead) is not Right.None and var right
                     ? AdmitAsync(call, keeper, right)
                     : ServeAsync(call);
             }
@@ -87,7 +87,7 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
     /// <summary>Whether a request that is served for long would still be let in: its token may have been revoked.</summary>
     public bool StillAdmits(Call call) =>
         call.Caller is null
-        || (call.Api.Gatekeeper!.Find(HttpCredentials.Of(call.Request, call.Api.Options.Security)) is { } caller
+        || (call.Api.Authenticator!.Find(HttpCredentials.Of(call.Request, call.Api.Options.Security)) is { } caller
             && Refusal(call, caller, call.IsWrite ? ToWrite : ToRead) is null);
 
     private Problem? Refusal(Call call, Caller caller, Right right) =>

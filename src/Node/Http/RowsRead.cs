@@ -3,11 +3,11 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>A read of rows, ready to be shown once the read gate has opened.</summary>
-internal abstract class RowsRead : RowsQuery
+/// <summary>A read whose rows go from the view straight into the answer, without a <see cref="Result"/> between.</summary>
+internal abstract class RowsRead : GatedRead
 {
-    /// <summary>The request's body, for a request that must go on to the leader.</summary>
-    public virtual ReadOnlyMemory<byte> Body => default;
+    /// <inheritdoc/>
+    public sealed override ValueTask AnswerAsync(RequestContext request, IRowReader view) => ShowAsync((Call)request, view);
 
     /// <summary>Shows the rows of a view that was taken after the gate opened, and disposes it.</summary>
     public abstract ValueTask ShowAsync(Call call, IRowReader view);

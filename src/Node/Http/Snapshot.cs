@@ -1,6 +1,4 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Backups;
-using RaftCluster.Node.Consistency;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Http;
@@ -23,61 +21,12 @@ internal static class Snapshot
             return;
         }
 
-        if (await OpenAsync(call) is { } stale)
-        {
-            await call.RefuseAsync(stale);
-            return;
-        }
-
-        if (!call.Api.Backups.TryEnter())
-        {
-            await call.RefuseAsync(new Problem(
-                ProblemCode.Overloaded, $"{BackupSource.AtATime} backups of this node are being made already")
-            { Retryable = true });
-            return;
-        }
-
-        try
-        {
-            await AnswerAsync(call, since);
-        }
-        finally
-        {
-            call.Api.Backups.Leave();
-        }
+        await BackupRequest.RunAsync(call, since);
     }
 
-    private static async ValueTask AnswerAsync(Call call, long? since)
+    public static async ValueTask ShowAsync(Call call, Result.BackupReady ready)
     {
-        Problem? problem;
-        PreparedBackup? backup;
-        try
-        {
-            var isLocal = call.Terms.Consistency == ReadConsistency.Local;
-            (problem, backup) = since is { } revision
-                ? Increment(call, revision, await call.Api.Backups.CopiesAsync(call.Aborted, isLocal))
-                : (null, await call.Api.Backups.PrepareFullAsync(call.Aborted, isLocal));
-        }
-        catch (Exception unable) when (unable is IOException or StorageException { Fault: StorageFault.DiskFull })
-        {
-            await call.RefuseAsync(new Problem(ProblemCode.BackupFailed, unable.Message) { Retryable = true });
-            return;
-        }
-
-        if (backup is null)
-        {
-            await call.RefuseAsync(problem!);
-            return;
-        }
-
-        using (backup)
-        {
-            await SendAsync(call, backup);
-        }
-    }
-
-    private static async ValueTask SendAsync(Call call, PreparedBackup backup)
-    {
+        var backup = ready.Backup;
         call.SetHeaders(StatusCodes.Status200OK, backup.Header.Revision);
         var headers = call.Response.Headers;
         headers.ContentType = "application/vnd.raftcluster.backup";
@@ -110,48 +59,6 @@ internal static class Snapshot
         }
     }
 
-    private static (Problem? Problem, PreparedBackup? Backup) Increment(Call call, long since, CopiesFile? copies)
-    {
-        var backup = call.Api.Backups.PrepareIncrement(since, copies, out var refusal);
-        return refusal switch
-        {
-            null => (null, backup),
-            { Oldest: { } oldest } => (
-                new Problem(
-                    ProblemCode.Compacted,
-                    $"revision {since} was compacted, so what happened since is not known; the oldest revision that an increment can "
-                        + $"go on is {oldest}: take a full backup",
-                    Since)
-                { OldestRevision = oldest },
-                null),
-            _ => (Problem.Malformed(Since, $"since: revision {since} has not happened yet; this node stands at {refusal.Revision}"), null),
-        };
-    }
-
-    private static async ValueTask<Problem?> OpenAsync(Call call)
-    {
-        var (api, terms) = (call.Api, call.Terms);
-        if (api.Consensus.Leadership.IsRebuilding)
-        {
-            return new Problem(ProblemCode.NotCaughtUp, "this node is being rebuilt from the others: it has no whole copy yet")
-            {
-                Retryable = true,
-            };
-        }
-
-        using var deadline = Deadline.Start(terms.Wait, api.Time);
-        return await api.Gate.OpenAsync(terms.ReadTerms, deadline.Token) switch
-        {
-            Passage.Open => null,
-            Passage.NoLeader => new Problem(
-                ProblemCode.NoLeader,
-                "no leader could be confirmed in time, so nobody knows whether this copy has all that was acknowledged; "
-                    + "with Raft-Consistency: local it is backed up as it is")
-            { Retryable = true },
-            _ => new Problem(ProblemCode.NotCaughtUp, "this copy did not become as fresh as asked in time") { Retryable = true },
-        };
-    }
-
     private static Problem? ReadSince(Call call, out long? since)
     {
         since = null;
@@ -164,7 +71,7 @@ internal static class Snapshot
         return since is null ? Problem.Malformed(Since, "since is no revision: a whole number is expected") : null;
     }
 
-    private static Problem? Refuse(RequestTerms terms) => DeleteRange.Conditions(terms) is { } header
+    private static Problem? Refuse(RequestTerms terms) => terms.Condition is { } header
         ? Problem.Malformed(header, $"{header} is about one row; a backup has no entity tag")
         : null;
 }

@@ -28,7 +28,7 @@ internal static class WriteRow
         LeaseTerm lease = default;
         var problem = TablePath.ReadForWriting(call, out var table)
             ?? ReadLease(call, out lease)
-            ?? (DeleteRange.Conditions(call.Terms) is { } header
+            ?? (call.Terms.Condition is { } header
                 ? Problem.Malformed(header, $"{header} is about a row that may be there; this one is new")
                 : null);
         await (problem is not null ? call.RefuseAsync(problem)
@@ -53,7 +53,7 @@ internal static class WriteRow
         {
             await (problem is not null
                 ? call.RefuseAsync(problem)
-                : Writes.AnswerAsync(call, new RowPatch(table, key, request!.Json), request.Body));
+                : WritePath.RunAsync(call, new RowPatch(table, key, request!.Json), request.Body));
         }
     }
 
@@ -68,8 +68,7 @@ internal static class WriteRow
             return call.RefuseAsync(problem);
         }
 
-        var delete = new RowWrite(EntryCodec.EncodeTransaction(new Command.Delete(table, key, call.Terms.When)));
-        return Writes.AnswerAsync(call, table == TableNames.KeyValue ? delete : new TableRowDelete(table, delete), body: default);
+        return WritePath.RunAsync(call, TableRowDelete.Of(table, key, call.Terms.When), body: default);
     }
 
     private static async ValueTask PutValueAsync(Call call, string table, byte[] key, LeaseTerm lease)
@@ -86,7 +85,7 @@ internal static class WriteRow
         {
             var copy = value.ToArray();
             call.Request.BodyReader.AdvanceTo(value.End);
-            await Writes.AnswerAsync(call, type == UntypedPut.Form ? new UntypedPut(table, key, Put) : Put(type), copy);
+            await WritePath.RunAsync(call, type == UntypedPut.Form ? new UntypedPut(table, key, Put) : Put(type), copy);
             return;
 
             Write Put(string? type) => lease != default
@@ -99,7 +98,7 @@ internal static class WriteRow
         call.Request.BodyReader.AdvanceTo(value.End);
 
         // The value is the transaction's tail, so a request that must go on to the leader needs no other copy.
-        await Writes.AnswerAsync(call, new RowWrite(transaction), transaction.AsMemory(transaction.Length - length));
+        await WritePath.RunAsync(call, new RowWrite(transaction), transaction.AsMemory(transaction.Length - length));
     }
 
     private static async ValueTask PostValueAsync(Call call, string table, LeaseTerm lease)
@@ -113,7 +112,7 @@ internal static class WriteRow
 
         var body = value.ToArray();
         call.Request.BodyReader.AdvanceTo(value.End);
-        await Writes.AnswerAsync(call, new ValuePost(table, body, call.Request.ContentType, lease), body);
+        await WritePath.RunAsync(call, new ValuePost(table, body, call.Request.ContentType, lease), body);
     }
 
     private static async ValueTask PutJsonAsync(Call call, string table, byte[] key, LeaseTerm lease)
@@ -123,7 +122,7 @@ internal static class WriteRow
         {
             await (problem is not null
                 ? call.RefuseAsync(problem)
-                : Writes.AnswerAsync(call, new RowPut(table, key, request!.Json, lease), request.Body));
+                : WritePath.RunAsync(call, new RowPut(table, key, request!.Json, lease), request.Body));
         }
     }
 
@@ -134,7 +133,7 @@ internal static class WriteRow
         {
             await (problem is not null
                 ? call.RefuseAsync(problem)
-                : Writes.AnswerAsync(call, new RowPost(table, request!.Json, lease), request.Body));
+                : WritePath.RunAsync(call, new RowPost(table, request!.Json, lease), request.Body));
         }
     }
 

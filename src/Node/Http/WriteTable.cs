@@ -32,14 +32,14 @@ internal static class WriteTable
 
             await (problem is not null
                 ? call.RefuseAsync(problem)
-                : Writes.AnswerAsync(call, new TablePut(table, definition, isForced), request!.Body));
+                : WritePath.RunAsync(call, new TablePut(table, definition, isForced), request!.Body));
         }
     }
 
     /// <summary>Removes a table and all of its rows.</summary>
     public static ValueTask DeleteAsync(Call call) => (Check(call, out var table) ?? TableChecks.CheckRemovable(call, table)) is { } problem
         ? call.RefuseAsync(problem)
-        : Writes.AnswerAsync(call, new TableDrop(table, call.Terms.When), body: default);
+        : WritePath.RunAsync(call, new TableDrop(table, call.Terms.When), body: default);
 
     private static Problem? Check(Call call, out string table) =>
         TablePath.ReadForWriting(call, out table)

@@ -49,7 +49,7 @@ internal sealed partial class AntiEntropy(CopyParts parts, ILogger logger)
     public async Task<Compared> CompareAsync(string node, long table, bool isPaced, CancellationToken stop)
     {
         var (begun, configuration) = (parts.Time.GetTimestamp(), parts.Gossip.Holders.Configuration);
-        var result = await new Comparison(parts, node, isPaced).RunAsync(table, stop).ConfigureAwait(false);
+        var result = await new CopyComparison(parts, node, isPaced).RunAsync(table, stop).ConfigureAwait(false);
         if (result.IsWhole)
         {
             _passes[(node, table)] = new Pass(begun, parts.Time.GetTimestamp(), configuration, result);

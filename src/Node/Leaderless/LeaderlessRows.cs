@@ -66,7 +66,7 @@ internal sealed class LeaderlessRows(CopyParts parts, Quorums quorums, Transitio
             return parts.Measures.Count(await RepairAsync(copy, place, gathered, cancellation).ConfigureAwait(false) ?? new RowOutcome.Absent());
         }
 
-        var write = new RowWrite(table.Definition, value, ttlMs, seen ?? (value is null ? row.Seen : Seen.Nothing), parts.Clock);
+        var write = new VersionedWrite(table.Definition, value, ttlMs, seen ?? (value is null ? row.Seen : Seen.Nothing), parts.Clock);
         var stamped = table.Definition.Conflicts == ConflictRule.Newest
             ? write.Replace(row, copy.Origin, parts.Gossip.Facts.Floor)
             : await AddVersionAsync(copy, place, gathered, row, write).ConfigureAwait(false);
@@ -103,7 +103,7 @@ internal sealed class LeaderlessRows(CopyParts parts, Quorums quorums, Transitio
     /// Stamps a write with this copy's id, and has it on this disk before others hear of it: a stamp says that all earlier writes of the row
     /// with that id were seen. A learner keeps the rows that it writes for the same reason.
     /// </summary>
-    private async ValueTask<Stamped> AddVersionAsync(LocalCopy copy, byte[] place, Gathering gathered, RowVersions known, RowWrite write)
+    private async ValueTask<Stamped> AddVersionAsync(LocalCopy copy, byte[] place, QuorumRecords gathered, RowVersions known, VersionedWrite write)
     {
         var stamped = new Stamped(new RowOutcome.TooFewCopies(0, gathered.Quorum.Needed, gathered.Quorum.All.Nodes.Length));
         await copy.WriteAsync([new CopyWrite(place, kept =>
@@ -132,7 +132,7 @@ internal sealed class LeaderlessRows(CopyParts parts, Quorums quorums, Transitio
     }
 
     /// <summary>Read repair: has what was found kept by those that lack it, before the answer if a later read must not show less.</summary>
-    private async ValueTask<RowOutcome?> RepairAsync(LocalCopy copy, byte[] place, Gathering gathered, CancellationToken cancellation)
+    private async ValueTask<RowOutcome?> RepairAsync(LocalCopy copy, byte[] place, QuorumRecords gathered, CancellationToken cancellation)
     {
         if (gathered.HavingAll == gathered.Answered)
         {

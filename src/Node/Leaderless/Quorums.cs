@@ -13,7 +13,7 @@ internal sealed class Quorums(CopyParts parts, HandOff handOff)
     /// <param name="isWrite">Whether a write asks for the newest stamp, for which a majority is always enough.</param>
     /// <param name="cancellation">Ends the wait.</param>
     /// <returns>The records of those that answered: fewer than needed when the others are out of reach.</returns>
-    public async ValueTask<Gathering> GatherAsync(LocalCopy copy, byte[] place, RowTerms terms, bool isWrite, CancellationToken cancellation)
+    public async ValueTask<QuorumRecords> GatherAsync(LocalCopy copy, byte[] place, RowTerms terms, bool isWrite, CancellationToken cancellation)
     {
         while (true)
         {
@@ -28,7 +28,7 @@ internal sealed class Quorums(CopyParts parts, HandOff handOff)
             {
                 var records = new ReadOnlyMemory<byte>?[all.Nodes.Length];
                 records[all.Own] = mine;
-                return new Gathering(quorum, facts.Generation, records);
+                return new QuorumRecords(quorum, facts.Generation, records);
             }
 
             var round = new ReadRound(quorum, parts.Peers, CopyRequest.Read(place, mine), mine);
@@ -38,7 +38,7 @@ internal sealed class Quorums(CopyParts parts, HandOff handOff)
                 await round.Task.ConfigureAwait(false);
             }
 
-            var gathered = new Gathering(quorum, facts.Generation, round.Records);
+            var gathered = new QuorumRecords(quorum, facts.Generation, round.Records);
             if (parts.Gossip.Holders.Configuration == all.Configuration && !parts.Gossip.IsPast(facts.Generation))
             {
                 return gathered;
@@ -54,7 +54,7 @@ internal sealed class Quorums(CopyParts parts, HandOff handOff)
     /// <param name="cancellation">Ends the wait, not the work.</param>
     /// <returns>How many have it so far, and how many should.</returns>
     public async ValueTask<(int Having, Quorum Quorum)> SpreadAsync(
-        LocalCopy copy, CopyRequest write, RowTerms terms, Gathering? read, CancellationToken cancellation)
+        LocalCopy copy, CopyRequest write, RowTerms terms, QuorumRecords? read, CancellationToken cancellation)
     {
         while (true)
         {
@@ -75,7 +75,7 @@ internal sealed class Quorums(CopyParts parts, HandOff handOff)
         }
     }
 
-    private void Start(WriteRound round, Quorum quorum, LocalCopy copy, CopyRequest write, Gathering? read)
+    private void Start(WriteRound round, Quorum quorum, LocalCopy copy, CopyRequest write, QuorumRecords? read)
     {
         var all = quorum.All;
         // The own copy first: a hint, or a node that refills its disk, must find the record here.

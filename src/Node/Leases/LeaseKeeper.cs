@@ -15,7 +15,7 @@ public sealed class LeaseKeeper : ILeaseListener, IAsyncDisposable
     internal const int MostAtOnce = 512;
 
     /// <summary>How long a proposal may take before it is made again.</summary>
-    internal static readonly TimeSpan ProposalPatience = TimeSpan.FromSeconds(5);
+    internal static readonly TimeSpan ProposalTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>How long after a proposal that failed, or may have, the next is made.</summary>
     internal static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
@@ -72,7 +72,7 @@ public sealed class LeaseKeeper : ILeaseListener, IAsyncDisposable
     public async ValueTask<LeaseAnswer> KeepAliveAsync(long id, CancellationToken cancellation)
     {
         var from = Now;
-        if (await ProveAsync(cancellation).ConfigureAwait(false) is not { } tenure)
+        if (await WaitForReadIndexAsync(cancellation).ConfigureAwait(false) is not { } tenure)
         {
             return new LeaseAnswer.NotLeader();
         }
@@ -88,7 +88,7 @@ public sealed class LeaseKeeper : ILeaseListener, IAsyncDisposable
     /// <summary>Tells what is left of a lease, with the same proof as <see cref="KeepAliveAsync"/>.</summary>
     public async ValueTask<LeaseAnswer> LookAsync(long id, CancellationToken cancellation)
     {
-        if (await ProveAsync(cancellation).ConfigureAwait(false) is not { } tenure)
+        if (await WaitForReadIndexAsync(cancellation).ConfigureAwait(false) is not { } tenure)
         {
             return new LeaseAnswer.NotLeader();
         }
@@ -261,7 +261,7 @@ public sealed class LeaseKeeper : ILeaseListener, IAsyncDisposable
     {
         while (leases.Count > 0)
         {
-            using var limit = new CancellationTokenSource(ProposalPatience, _time);
+            using var limit = new CancellationTokenSource(ProposalTimeout, _time);
             using var expiry = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, tenure.Over);
             var end = EntryCodec.EncodeTransaction(Transaction.Of(DueLease.End(leases, tenure.Term)));
             switch (await _consensus.ProposeAsync(end, Durability.Quorum, expiry.Token).ConfigureAwait(false))
@@ -295,17 +295,17 @@ public sealed class LeaseKeeper : ILeaseListener, IAsyncDisposable
     }
 
     /// <summary>Proves that this node leads, by a round that begins after this call, and waits for what it must know then.</summary>
-    private async ValueTask<Tenure?> ProveAsync(CancellationToken cancellation)
+    private async ValueTask<Tenure?> WaitForReadIndexAsync(CancellationToken cancellation)
     {
         if (await LoadedAsync(cancellation).ConfigureAwait(false) is not { } tenure
-            || await _consensus.ConfirmLeadershipAsync(cancellation).ConfigureAwait(false) is not { } proof)
+            || await _consensus.ConfirmLeadershipAsync(cancellation).ConfigureAwait(false) is not { } readIndex)
         {
             return null;
         }
 
         try
         {
-            await _consensus.WaitForAppliedAsync(proof.Index, cancellation).ConfigureAwait(false);
+            await _consensus.WaitForAppliedAsync(readIndex.Index, cancellation).ConfigureAwait(false);
             return tenure;
         }
         catch (OperationCanceledException)

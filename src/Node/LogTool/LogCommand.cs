@@ -33,7 +33,7 @@ internal static class LogCommand
             return ExitCode.Usage;
         }
 
-        if (LogPlace.Find(request.Folder, out fault) is not { } place)
+        if (LogLocation.Find(request.Folder, out fault) is not { } place)
         {
             error.WriteLine($"raftcluster-node: {fault}");
             return ExitCode.DataFolder;
@@ -56,7 +56,7 @@ internal static class LogCommand
         }
     }
 
-    private static int Dump(LogRequest request, LogPlace place, Stream output, Func<bool> isClosed)
+    private static int Dump(LogRequest request, LogLocation place, Stream output, Func<bool> isClosed)
     {
         using var text = Text(output);
         using var json = new JsonDump(output);
@@ -85,7 +85,7 @@ internal static class LogCommand
         return isSound ? ExitCode.Ok : ExitCode.Corrupt;
     }
 
-    private static int Verify(LogRequest request, LogPlace place, Stream output)
+    private static int Verify(LogRequest request, LogLocation place, Stream output)
     {
         var verification = Verification.Of(place);
         if (request.Json)

@@ -34,7 +34,7 @@ internal sealed class Verification
 
     /// <summary>Reads all of a log.</summary>
     /// <exception cref="IOException">A file can't be read.</exception>
-    public static Verification Of(LogPlace place)
+    public static Verification Of(LogLocation place)
     {
         var walk = new LogWalk();
         var verification = new Verification(place.Folder, walk);

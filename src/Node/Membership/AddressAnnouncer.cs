@@ -15,11 +15,11 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _running;
 
-    private AddressAnnouncer(NodeOptions options, IConsensus consensus, TimeProvider time, ILogger log) =>
+    private AddressAnnouncer(NodeOptions options, IClusterStatus consensus, TimeProvider time, ILogger log) =>
         _running = RunAsync(options, consensus, time, log);
 
     /// <summary>Begins, when there is something to say.</summary>
-    public static AddressAnnouncer Start(NodeOptions options, IConsensus consensus, TimeProvider time, ILogger log) =>
+    public static AddressAnnouncer Start(NodeOptions options, IClusterStatus consensus, TimeProvider time, ILogger log) =>
         new(options, consensus, time, log);
 
     /// <inheritdoc/>
@@ -30,7 +30,7 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
         _stopping.Dispose();
     }
 
-    private async Task RunAsync(NodeOptions options, IConsensus consensus, TimeProvider time, ILogger log)
+    private async Task RunAsync(NodeOptions options, IClusterStatus consensus, TimeProvider time, ILogger log)
     {
         using var client = new MembersClient(options.Security, () => consensus.Status.Members.Select(member => member.Member));
         try
@@ -65,7 +65,7 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
         }
     }
 
-    private static bool Differs(NodeOptions options, IConsensus consensus) =>
+    private static bool Differs(NodeOptions options, IClusterStatus consensus) =>
         consensus.Status.Members.Select(member => member.Member).FirstOrDefault(member => member.Id == options.Node) is { } known
         && known != options.Self;
 

@@ -7,7 +7,7 @@ using RaftCluster.Node.Consistency;
 namespace RaftCluster.Node.Metrics;
 
 /// <summary>Who leads, how far each is, and what agreement counted.</summary>
-internal sealed class ConsensusCollector(NodeOptions options, History history, IConsensus consensus, ConsensusMeasures measures) : ICollector
+internal sealed class ConsensusCollector(NodeOptions options, History history, IClusterStatus consensus, ConsensusMeasures measures) : ICollector
 {
     private static readonly string[] _ends = ["done", "accepted", "not_leader", "overloaded", "too_new", "unknown"];
 
@@ -19,14 +19,14 @@ internal sealed class ConsensusCollector(NodeOptions options, History history, I
         sheet.Set(
             Series.NodeInfo, 1, options.Node, options.Cluster,
             history.ClusterId.ToString("x16", CultureInfo.InvariantCulture), history.Epoch.ToString(CultureInfo.InvariantCulture));
-        TellStanding(sheet, status);
+        TellLeadership(sheet, status);
         TellLog(sheet, status, figures);
         TellMembers(sheet, status, figures);
         TellCounts(sheet);
         return default;
     }
 
-    private static void TellStanding(Sheet sheet, ConsensusStatus status)
+    private static void TellLeadership(Sheet sheet, ConsensusStatus status)
     {
         sheet.Set(Series.HasLeader, status.Leader is not null);
         sheet.Set(Series.IsLeader, status.Role == Role.Leader);

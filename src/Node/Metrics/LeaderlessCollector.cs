@@ -4,7 +4,7 @@ using RaftCluster.Node.Leaderless;
 namespace RaftCluster.Node.Metrics;
 
 /// <summary>Tables without a leader: what the other copies lack, and what was repaired.</summary>
-internal sealed class LeaderlessCollector(LeaderlessNode? node, IConsensus consensus, string self) : ICollector
+internal sealed class LeaderlessCollector(LeaderlessNode? node, IClusterStatus consensus, string self) : ICollector
 {
     /// <inheritdoc/>
     public ValueTask CollectAsync(Sheet sheet, CancellationToken cancellation)

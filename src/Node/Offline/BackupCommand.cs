@@ -94,7 +94,7 @@ internal static class BackupCommand
         }
         catch (DiskException failed)
         {
-            (code, message) = (Fault.CodeOf(failed), failed.Message);
+            (code, message) = (LogFaults.CodeOf(failed), failed.Message);
         }
         catch (FileNotFoundException missing)
         {

@@ -80,7 +80,7 @@ internal sealed record SurvivingFolder(string Path)
 
     private SurvivingFolder ReadLog()
     {
-        if (LogTool.LogPlace.Find(Path, out var fault) is not { } place)
+        if (LogTool.LogLocation.Find(Path, out var fault) is not { } place)
         {
             return With(fault!);
         }

@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Sites;
 /// <param name="consensus">Proposes what is to go.</param>
 /// <param name="store">The rows.</param>
 /// <param name="time">Says when to look again.</param>
-internal sealed class LostVersions(IConsensus consensus, IStateMachine store, TimeProvider time)
+internal sealed class LostVersions(IProposer consensus, IStateMachine store, TimeProvider time)
 {
     private const int AtOnce = 1000;
     private static readonly TimeSpan _period = TimeSpan.FromHours(1);

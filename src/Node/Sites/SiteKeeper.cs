@@ -38,7 +38,7 @@ internal sealed class SiteKeeper : IAsyncDisposable
         }
 
         var lost = new LostVersions(local.Consensus, local.Store, local.Time);
-        var tombstones = new Tombstones(local, site => _links.TryGetValue(site, out var link) ? link.Link.State.Settled : null);
+        var tombstones = new SharedTombstones(local, site => _links.TryGetValue(site, out var link) ? link.Link.State.Settled : null);
         // That is hourly with the default of a week.
         var sweep = TimeSpan.FromSeconds(Math.Clamp(options.SiteBacklog.TotalSeconds / (7 * 24), 1, 3600));
         _run = Task.WhenAll(

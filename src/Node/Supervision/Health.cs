@@ -14,7 +14,7 @@ internal readonly record struct Check(string Name, string? Wrong);
 /// <param name="store">Tells how far this copy is.</param>
 /// <param name="checkWritable">Tries the data folder: what is wrong with it, or null.</param>
 /// <param name="time">The clock.</param>
-internal sealed class Health(IConsensus consensus, IStateMachine store, Func<string?> checkWritable, TimeProvider time)
+internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func<string?> checkWritable, TimeProvider time)
 {
     /// <summary>How many committed entries a node may have yet to apply and still serve: a fraction of a second's work.</summary>
     private const long Reach = 10_000;

@@ -17,11 +17,11 @@ internal sealed partial class WatchdogNotifier : IAsyncDisposable
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _running;
 
-    private WatchdogNotifier(NodeOptions options, Supervisor supervisor, IConsensus consensus, TimeProvider time, ILogger log) =>
+    private WatchdogNotifier(NodeOptions options, Supervisor supervisor, IClusterStatus consensus, TimeProvider time, ILogger log) =>
         _running = RunAsync(options, supervisor, consensus, time, log);
 
     /// <summary>Says that the node serves, and begins.</summary>
-    public static WatchdogNotifier Start(NodeOptions options, Supervisor supervisor, IConsensus consensus, TimeProvider time, ILogger log)
+    public static WatchdogNotifier Start(NodeOptions options, Supervisor supervisor, IClusterStatus consensus, TimeProvider time, ILogger log)
     {
         supervisor.Ready(Describe(options, consensus.Status));
         return new(options, supervisor, consensus, time, log);
@@ -50,7 +50,7 @@ internal sealed partial class WatchdogNotifier : IAsyncDisposable
             $"{options.Node} serves {Addresses.Show(options.Http)}, {does}, term {status.Term}{(status.IsDrained ? ", drained" : "")}");
     }
 
-    private async Task RunAsync(NodeOptions options, Supervisor supervisor, IConsensus consensus, TimeProvider time, ILogger log)
+    private async Task RunAsync(NodeOptions options, Supervisor supervisor, IClusterStatus consensus, TimeProvider time, ILogger log)
     {
         if (!supervisor.Listens)
         {

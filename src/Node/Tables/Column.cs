@@ -14,7 +14,7 @@ namespace RaftCluster.Node.Tables;
 /// </param>
 internal sealed record Column(string Name, ColumnType Type, bool Nullable, ColumnDefault? Default, byte[]? Earlier)
 {
-    private const int LongestName = 128;
+    public const int LongestName = 128;
 
     /// <summary>What becomes of it when several write the row; of meaning where columns are merged.</summary>
     public ColumnRule Merge { get; init; }

@@ -19,7 +19,7 @@ internal readonly record struct TableSharing(long Edition, long Since, ulong Bas
 /// </summary>
 internal static class SitesDefinition
 {
-    private const int Most = 8;
+    public const int Most = 8;
 
     /// <summary>Reads what a caller sent as <c>sites</c>.</summary>
     public static Fault? Read(JsonElement json, out ImmutableArray<string> sites)

@@ -18,7 +18,7 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
     /// <summary>What a caller is told when a filter can't be read.</summary>
     public const string Form = "column:op:value, op being one of eq, ne, lt, le, gt, ge";
 
-    private static readonly string[] _operators = ["eq", "ne", "lt", "le", "gt", "ge"];
+    public static readonly string[] Operators = ["eq", "ne", "lt", "le", "gt", "ge"];
 
     /// <summary>Reads a filter.</summary>
     /// <returns>Null when it is none.</returns>
@@ -34,7 +34,7 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
     /// <summary>Reads the name of a comparison.</summary>
     public static bool TryParse(string? name, out Comparison comparison)
     {
-        var at = Array.IndexOf(_operators, name);
+        var at = Array.IndexOf(Operators, name);
         comparison = (Comparison)(at + 1);
         return at >= 0;
     }

@@ -16,7 +16,7 @@ internal sealed class TraceExport : IDisposable
     private const string Service = "raftcluster-node";
 
     /// <summary>How long a node that stops waits for the last spans to be taken.</summary>
-    private static readonly TimeSpan _stopPatience = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan _stopTimeout = TimeSpan.FromSeconds(2);
 
     private readonly TracerProvider _provider;
     private readonly ExportWatch _watch;
@@ -59,7 +59,7 @@ internal sealed class TraceExport : IDisposable
     /// <inheritdoc/>
     public void Dispose()
     {
-        _provider.Shutdown((int)_stopPatience.TotalMilliseconds);
+        _provider.Shutdown((int)_stopTimeout.TotalMilliseconds);
         _provider.Dispose();
         _watch.Dispose();
     }

@@ -1,5 +1,7 @@
 using System.Text.Json;
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Routing;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Http;
 
@@ -35,6 +37,32 @@ public sealed class RequestTests
     }
 
     [Fact]
+    public async Task Write_sent_to_a_silent_leader_has_an_unknown_outcome()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        var (request, leader) = (new Request(node.Services), node.Self with { Id = "n2" });
+        node.Consensus.Leadership = new LeadershipInfo(Role.Follower, leader, 9);
+
+        var result = await AppendAsync(request);
+
+        Assert.Equal((leader, ProblemOutcome.Unknown), (request.SentTo, Assert.IsType<Result.Refused>(result).Problem.Outcome));
+    }
+
+    [Fact]
+    public async Task Lock_taken_without_http_can_be_read_and_kept_alive()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        var request = new Request(node.Services);
+
+        await LockRequests.AcquireAsync(request, new Operation.AcquireLock("jobs", "me", 3_600_000, Queue: false, []), TimeSpan.Zero);
+        await LeaseRequests.KeepAliveAsync(request, Assert.IsType<Result.LockHeld>(request.Result).Holding.Lease);
+        Assert.Equal(TimeSpan.FromHours(1), Assert.IsType<Result.LeaseKept>(request.Result).Ttl);
+
+        await ReadPath.RunAsync(request, new LockLookup("jobs"));
+        Assert.Equal("me", Assert.IsType<Result.LockFound>(request.Result).Row.Holder?.Owner);
+    }
+
+    [Fact]
     public void Every_operation_touches_the_keys_that_it_names_as_its_form_says() => Assert.All(OperationForm.All, form =>
     {
         var members = form.Name switch
@@ -59,17 +87,36 @@ public sealed class RequestTests
 
     private static async Task<Result> AppendAsync(Request request)
     {
-        var write = new TransactionWrite(Parse(Append));
-        using var deadline = Deadline.Start(TimeSpan.FromMinutes(5), request.Node.Time);
-        return write.ResultOf(request, await Proposals.DecideAsync(request, write, Proposals.KeyOf(request, "key", hash: 0), deadline));
+        await WritePath.RunAsync(request, new TransactionWrite(Parse(Append)), body: default);
+        return request.Result!;
     }
 
     private sealed class Request(NodeServices node) : RequestContext
     {
         public override NodeServices Node => node;
 
-        public override CallerTerms Terms { get; } = new();
+        public override CallerTerms Terms { get; } = new() { IdempotencyKey = "key", Wait = TimeSpan.FromMinutes(5) };
+
+        public Result? Result { get; private set; }
+
+        public Member? SentTo { get; private set; }
+
+        public override bool MayChange => true;
 
         public override CancellationToken Aborted => TestContext.Current.CancellationToken;
+
+        public override ValueTask AnswerAsync(Result result)
+        {
+            Result = result;
+            return default;
+        }
+
+        public override ValueTask<Forwarded> ForwardAsync(Member to, ReadOnlyMemory<byte> body, Deadline deadline)
+        {
+            SentTo = to;
+            return new(Forwarded.Unknown);
+        }
+
+        public override Hash128 HashOf(ReadOnlySpan<byte> body) => 0;
     }
 }

@@ -61,7 +61,7 @@ internal sealed class WholeNode : IAsyncDisposable
         var peers = builder.Build();
         await peers.StartAsync(cancellation);
         var backups = new BackupSource(options, TestNode.History, consensus, storage.Rows, consensus, TimeProvider.System);
-        var api = await ApiServer.StartAsync(
+        var api = await NodeHost.StartApiAsync(
             options, TestNode.History, consensus, storage.Rows, leases, backups, () => null, NullLoggerFactory.Instance, TimeProvider.System);
         await consensus.StartAsync(cancellation);
         leases.Start();

@@ -63,6 +63,13 @@ internal sealed partial class TestConsensus(Member self, ImmutableArray<Member> 
 
     public ConsensusStatus Status => Shown(Seen);
 
+    /// <summary>Whether this follower has the leader propose plain writes, instead of sending it their requests.</summary>
+    public bool ForwardsProposals { get; set; }
+
+    public async ValueTask<Proposal[]?> ProposeToAsync(
+        Member leader, IReadOnlyList<ReadOnlyMemory<byte>> transactions, TimeSpan wait, CancellationToken cancellation) =>
+        ForwardsProposals ? [await Peers[0].ProposeAsync(transactions.Single(), Durability.Quorum, cancellation)] : null;
+
     private ConsensusStatus Seen => new(
         _self, Leadership.Role, Leadership.Leader, Leadership.Term, _log.Count, _log.Count, store.Applied.Index,
         [.. members.Concat(Joined).Select(member => new MemberStatus(new ConfiguredMember(member, MemberRole.Voter, Promotion.Auto), member == _self ? store.Applied.Index : null, null))])

@@ -37,7 +37,7 @@ internal sealed class Authenticator(AdminTokens admins, IStateMachine store, Rea
     /// <summary>Who asks, as this node knows now; null for nobody that it knows.</summary>
     public Caller? Find(in Credentials shown) =>
         shown.Name is not { } name ? Find(shown.Authorization)
-        : NodeName.IsValid(name) && Read(name) is { } row ? PassOf(name, row)
+        : NodeName.IsValid(name) && Read(name) is { } row ? CallerOf(name, row)
         : null;
 
     /// <summary>Who asks, after this node has seen what was written before the request came.</summary>
@@ -109,10 +109,10 @@ internal sealed class Authenticator(AdminTokens admins, IStateMachine store, Rea
     private static string? NameIn(ReadOnlySpan<char> token) =>
         token.LastIndexOf('.') is var dot and > 0 && token[..dot].ToString() is var name && NodeName.IsValid(name) ? name : null;
 
-    private Caller? Find(string name, ReadOnlySpan<char> secret) => Read(name) is { } row && row.Has(secret) ? PassOf(name, row) : null;
+    private Caller? Find(string name, ReadOnlySpan<char> secret) => Read(name) is { } row && row.Has(secret) ? CallerOf(name, row) : null;
 
     /// <summary>What a token may do. An earlier version let somebody take the name of the file.</summary>
-    private static Caller PassOf(string name, TokenRow row) => new(name == NameOfFile ? $"{SystemTables.Tokens}/{name}" : name, row.Right, row.On);
+    private static Caller CallerOf(string name, TokenRow row) => new(name == NameOfFile ? $"{SystemTables.Tokens}/{name}" : name, row.Right, row.On);
 
     private TokenRow? Read(string name)
     {

@@ -1,3 +1,4 @@
+using System.Text;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
@@ -22,6 +23,37 @@ internal static class RequestAccess
         using var rows = request.Node.Store.Read();
         return LeaseScopes.MayUse(caller, rows, lease) ? null : caller.Beyond($"all that is on lease {lease}, or for what its maker put there");
     }
+
+    /// <summary>A limited token may not read or end leases: they may be others' too.</summary>
+    public static Problem? OfLeaseReadOrEnd(Caller caller) => caller.IsLimited ? caller.Beyond("leases, but to keep them") : null;
+
+    /// <summary>Of a table's definition, which a token for any of its rows needs.</summary>
+    public static Problem? OfTable(Caller caller, string table) =>
+        !caller.IsLimited || caller.On.Any(scope => scope.Table == table) ? null : caller.Beyond($"the table {table}");
+
+    /// <summary>Of a row, and of the lease that it is put on: with a row on another's lease, a token could keep that alive or fill it up.</summary>
+    public static Problem? OfRow(RequestContext request, Caller caller, string table, byte[] key, long? lease) =>
+        caller.Require(table, key) ?? (lease is { } id ? OfLease(request, caller, id) : null);
+
+    /// <summary>Of a range, and of the lease that a new row in it is put on.</summary>
+    public static Problem? OfRows(RequestContext request, Caller caller, string table, KeyRange keys, long? lease = null) =>
+        caller.Require(table, keys) ?? (lease is { } id ? OfLease(request, caller, id) : null);
+
+    /// <summary>Of the changes of a table; null stands for all tables.</summary>
+    public static Problem? OfFeed(Caller caller, string? table, byte[]? prefix) =>
+        table is not null ? caller.Require(table, KeyRange.Prefix(prefix)) : caller.IsLimited ? caller.Beyond("all tables: state table, and prefix") : null;
+
+    /// <summary>Of a lock, and of the rows that it is to guard.</summary>
+    public static Problem? OfLock(Caller caller, string name, IEnumerable<Guard> guards) =>
+        caller.Require(SystemTables.Locks, Encoding.UTF8.GetBytes(name))
+        ?? guards.Select(guard => caller.Require(guard.Table, KeyRange.Prefix(Encoding.UTF8.GetBytes(guard.Prefix)))).FirstOrDefault(problem => problem is not null);
+
+    /// <summary>Of a lock that is given back, and of the rows that it is to guard no more.</summary>
+    public static Problem? OfRelease(RequestContext request, Caller caller, string name, bool dropsGuards) =>
+        OfLock(caller, name, dropsGuards ? request.Node.LockQueue.Look(name).Row?.Guards ?? [] : []);
+
+    /// <summary>Of the locks whose names have a prefix.</summary>
+    public static Problem? OfLocks(Caller caller, byte[]? prefix) => caller.Require(SystemTables.Locks, KeyRange.Prefix(prefix));
 
     private static Problem? Of(RequestContext request, Caller caller, IEnumerable<TouchedKeys> touched, IEnumerable<long> leases) =>
         touched.Select(caller.Require).FirstOrDefault(problem => problem is not null)

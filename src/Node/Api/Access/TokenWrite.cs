@@ -1,4 +1,5 @@
 using System.Text;
+using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
@@ -17,6 +18,23 @@ internal sealed class TokenWrite(string name, TokenRow row, string? secret) : Pl
             new Result.TokenMade(outcome.Revision, written.Version, name, row, secret is null || request.IsReplayed ? null : $"{name}.{secret}"),
         _ => throw new InvariantException($"no answer for {outcome}"),
     };
+
+    /// <summary>Nobody means a <c>*</c> at the end as a letter. A token that has such a limit already may be made anew with it.</summary>
+    public static Problem? CheckScopes(RequestContext request, string name, TokenRow row)
+    {
+        var at = row.On.Select(scope => scope.ToString()).ToList().FindIndex(scope => scope.EndsWith('*'));
+        if (at < 0)
+        {
+            return null;
+        }
+
+        var text = row.On[at].ToString();
+        using var rows = request.Node.Store.Read();
+        return rows.Get(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), rows.Position.Revision) is { } held
+            && TokenRow.Read(held.Value).On.Any(scope => scope.ToString() == text)
+                ? null
+                : Problem.Malformed(Places.Item("on", at), $"'{text}' ends in *, which would stand for itself: '{text.TrimEnd('*')}' is for every key that begins so");
+    }
 
     private static byte[] Encode(string name, TokenRow row)
     {

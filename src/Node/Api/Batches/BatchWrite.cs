@@ -92,4 +92,70 @@ internal static class BatchWrite
 
         return latest;
     }
+
+    /// <summary>Answers a batch: here when this node leads, through the leader otherwise.</summary>
+    public static async ValueTask RunAsync(RequestContext request, BatchItem[] items, byte[] body)
+    {
+        request.HasKeys = Array.TrueForAll(items, item => item.Key is not null);
+        using var deadline = request.StartDeadline();
+        for (var tries = 0; ; tries++)
+        {
+            var leads = request.Node.Consensus.Leadership.Role == Role.Leader;
+            if (leads)
+            {
+                var decisions = await DecideAsync(request, items, deadline);
+                if (Array.Exists(decisions, decision => decision.Proposal is not Proposal.NotLeader))
+                {
+                    await AnswerAsync(request, items, decisions);
+                    return;
+                }
+            }
+
+            if (await Forwarding.TryWriteAsync(request, body, deadline, tries, isRefusedHere: leads, new ByThemselves(items)) is { } result)
+            {
+                await request.AnswerAsync(result);
+                return;
+            }
+        }
+    }
+
+    /// <summary>Says what came of one item. It has neither a problem nor an outcome when the leader only accepted it.</summary>
+    public static (Problem? Problem, Outcome? Outcome, bool IsReplayed) Conclude(RequestContext request, BatchItem item, Decision decision)
+    {
+        var done = (decision.Proposal as Proposal.Done)?.Outcome;
+        var outcome = (done as Outcome.Replayed)?.First ?? done;
+        var problem = decision.Refusal
+            ?? Refusals.OfProposal(decision.Proposal!, item.Key is not null)
+            ?? (outcome is null ? null : Refusals.Of(outcome, item, request.Terms, request.Caller));
+        return (problem, outcome, done is Outcome.Replayed);
+    }
+
+    private static ValueTask AnswerAsync(RequestContext request, BatchItem[] items, Decision[] decisions)
+    {
+        request.IsFresh = Array.Exists(decisions, decision => decision.Proposal is Proposal.Done);
+        return request.AnswerAsync(new Result.Batched(Latest(decisions) ?? request.Node.Store.Applied.Revision, items, decisions));
+    }
+
+    /// <summary>The items, proposed without their request.</summary>
+    private sealed class ByThemselves(BatchItem[] items) : ForwardedProposal
+    {
+        protected override IReadOnlyList<ReadOnlyMemory<byte>>? Transactions(RequestContext request)
+        {
+            var transactions = new ReadOnlyMemory<byte>[items.Length];
+            for (var at = 0; at < items.Length; at++)
+            {
+                if (items[at].Ahead(request) is not { IsEmpty: false } transaction)
+                {
+                    return null;
+                }
+
+                transactions[at] = Proposals.Frame(KeyOf(request, items[at]), request.Terms, transaction);
+            }
+
+            return transactions;
+        }
+
+        protected override ValueTask AnswerAsync(RequestContext request, Proposal[] answers) =>
+            BatchWrite.AnswerAsync(request, items, [.. answers.Select(answer => new Decision(answer, null))]);
+    }
 }

@@ -10,6 +10,20 @@ namespace RaftCluster.Node.Api;
 /// <summary>The results of requests about members and the leader.</summary>
 internal static class ClusterRequests
 {
+    /// <summary>Has the leader change the members, and list them. Without a change it only lists them.</summary>
+    public static ValueTask ChangeMembersAsync(RequestContext request, MemberChange? change, ReadOnlyMemory<byte> body) => LeaderPath.RunAsync(
+        request,
+        async (request, cancellation) => (change is null ? null : await request.Node.Consensus.ChangeMembersAsync(change, cancellation)) switch
+        {
+            null => new Result.MembersListed(Members(request.Node), IsAdded: false),
+            MembershipAnswer.Done done => new Result.MembersListed(Members(request.Node), done.Changed && change is MemberChange.Add),
+            MembershipAnswer.NotLeader => null,
+            var answer => new Result.Refused(ProblemOf(answer)),
+        },
+        body,
+        // Sent again, a change whose fate is not known might be made twice.
+        isRepeatable: false);
+
     /// <summary>The members, as this node knows them.</summary>
     public static MembersBody Members(NodeServices node)
     {

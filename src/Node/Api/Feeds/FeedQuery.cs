@@ -15,7 +15,7 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
     public Problem? Check(NodeServices node, out long revision)
     {
         revision = 0;
-        if (Filter.TableName is { } table && node.Leaderless?.Tables.FindLeaderless(table) is not null)
+        if (Filter.TableName is { } table && RequestRouter.Leaderless(node, table) is not null)
         {
             return TableChecks.NeedsLeader(table, "table");
         }

@@ -7,8 +7,8 @@ namespace RaftCluster.Node.Api;
 /// <summary>The problems of requests about leases and locks.</summary>
 internal static class LeaseChecks
 {
-    private static readonly TimeSpan _longest = TimeSpan.FromHours(24);
-    private static readonly TimeSpan _shortest = TimeSpan.FromMilliseconds(100);
+    public static readonly TimeSpan LongestTtl = TimeSpan.FromHours(24);
+    public static readonly TimeSpan ShortestTtl = TimeSpan.FromMilliseconds(100);
 
     /// <summary>Reads how long a lease lasts without a keep-alive.</summary>
     /// <returns>What is wrong with it; null when nothing is.</returns>
@@ -21,9 +21,9 @@ internal static class LeaseChecks
         }
 
         milliseconds = (long)ttl.TotalMilliseconds;
-        return ttl >= _shortest && ttl <= _longest
+        return ttl >= ShortestTtl && ttl <= LongestTtl
             ? null
-            : Problem.Malformed("ttl", $"ttl is {Duration.Format(_shortest)} to {Duration.Format(_longest)}");
+            : Problem.Malformed("ttl", $"ttl is {Duration.Format(ShortestTtl)} to {Duration.Format(LongestTtl)}");
     }
 
     /// <summary>Checks an owner's name.</summary>

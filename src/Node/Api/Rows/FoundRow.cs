@@ -27,8 +27,8 @@ internal readonly record struct FoundRow(Problem? Problem, Table? Table = null, 
 
         if (found.Definition.Leaderless is not null)
         {
-            // It was made while this request came here.
-            return new(null, found);
+            // It was made while this request came here, or had no leader at that revision.
+            return new(query.Revision is null ? null : CopyRefusals.NoHistory(), found);
         }
 
         var row = view.Get(table, key, at);

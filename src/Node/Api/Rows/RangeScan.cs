@@ -155,12 +155,30 @@ internal sealed class RangeScan(RangeQuery asked, RowsQuery read)
         return slice with { IsEnd = true };
     }
 
+    /// <summary>Takes the view for the next slice; null when the revision was compacted meanwhile.</summary>
+    public static IRowReader? NextView(RequestContext request, long revision)
+    {
+        var view = request.Node.Store.Read();
+        if (revision >= view.OldestRevision)
+        {
+            return view;
+        }
+
+        view.Dispose();
+        return null;
+    }
+
     /// <summary>Finds the table, and what the filters mean in it.</summary>
     private Problem? Bind(RequestContext request, IRowReader view)
     {
         if (request.Node.Definitions.Find(view, _query.Table, read.In(view)) is not { } table)
         {
             return TableChecks.Absent(_query.Table) with { Revision = view.Position.Revision };
+        }
+
+        if (table.Definition.Leaderless is not null && _query.Revision is not null)
+        {
+            return CopyRefusals.NoHistory();
         }
 
         _form = new RowForm(table);

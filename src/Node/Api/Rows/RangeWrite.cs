@@ -25,6 +25,9 @@ internal sealed class RangeWrite(string table, KeyRange range) : RangeRemoval(ta
         Outcome.Deleted deleted => new Result.RangeDeleted(deleted.Revision, deleted.Count),
         Outcome.Transacted { Succeeded: false } none =>
             new Result.Refused(TableChecks.Absent(TableName) with { Revision = none.Revision }),
+        // The table was made while this request came here, and its rows are not in the log.
+        Outcome.Transacted { Results: [OperationResult.RangeDeleted { Count: 0 }] } when RequestRouter.Leaderless(request.Node, TableName) is { } made =>
+            new Result.Refused(CopyRefusals.NoRangeDelete(made)),
         Outcome.Transacted { Results: [OperationResult.RangeDeleted deleted] } transacted =>
             new Result.RangeDeleted(transacted.Revision, deleted.Count),
         _ => throw new InvariantException($"no answer for {outcome}"),

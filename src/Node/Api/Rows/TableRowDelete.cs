@@ -1,3 +1,5 @@
+using RaftCluster.Node.Consistency;
+using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
@@ -8,6 +10,15 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal sealed class TableRowDelete(string table, RowWrite delete) : Write
 {
+    private static readonly TimeSpan _longestCatchUp = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>The delete of a row of any table.</summary>
+    public static Write Of(string table, byte[] key, Precondition when)
+    {
+        var delete = new RowWrite(EntryCodec.EncodeTransaction(new Command.Delete(table, key, when)));
+        return table == TableNames.KeyValue ? delete : new TableRowDelete(table, delete);
+    }
+
     /// <inheritdoc/>
     public override Plan Prepare(RequestContext request) => HasLeader(request) == false
         ? Plan.Refuse(TableChecks.NeedsLeader(table, "table") with { Retryable = true })
@@ -17,9 +28,33 @@ internal sealed class TableRowDelete(string table, RowWrite delete) : Write
     public override ReadOnlyMemory<byte> Ahead(RequestContext request) => HasLeader(request) == true ? delete.Ahead(request) : default;
 
     /// <inheritdoc/>
+    public override async ValueTask<bool> CanConcludeAsync(RequestContext request, Outcome outcome, Deadline deadline)
+    {
+        if (!FoundNoRow(outcome))
+        {
+            return true;
+        }
+
+        // The table that this node knows may have been dropped, and made again without a leader.
+        if (request.Node.Store.Applied.Revision < outcome.Revision)
+        {
+            using var catchUp = Deadline.Start(TimeSpan.FromTicks(Math.Min(_longestCatchUp.Ticks, deadline.Left.Ticks / 2)), request.Node.Time);
+            if (await request.Node.Gate.ConfirmAsync(catchUp.Token) != Passage.Open)
+            {
+                return false;
+            }
+        }
+
+        return HasLeader(request) != false;
+    }
+
+    /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) =>
         // A new leader may have applied the definition only just before this entry.
-        outcome is Outcome.Absent && Prepare(request).Refusal is { } refusal ? new Result.Refused(refusal) : delete.Conclude(request, outcome);
+        FoundNoRow(outcome) && Prepare(request).Refusal is { } refusal ? new Result.Refused(refusal) : delete.Conclude(request, outcome);
+
+    private static bool FoundNoRow(Outcome outcome) =>
+        ((outcome as Outcome.Replayed)?.First ?? outcome) is Outcome.Absent or Outcome.Refused { RowRevision: 0 };
 
     /// <summary>Null when this node knows no such table.</summary>
     private bool? HasLeader(RequestContext request)

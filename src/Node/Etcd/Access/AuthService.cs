@@ -13,12 +13,12 @@ internal sealed class AuthService(Http.Api api, EtcdHeaders headers)
 {
     /// <summary>Tells whether clients need to log in.</summary>
     public ValueTask<Reply> StatusAsync(EtcdCall call, AuthStatusRequest request) =>
-        new(Reply.Of(new AuthStatusResponse { Header = headers.At(0), Enabled = api.Gatekeeper is not null }));
+        new(Reply.Of(new AuthStatusResponse { Header = headers.At(0), Enabled = api.Authenticator is not null }));
 
     /// <summary>Logs a client in.</summary>
     public async ValueTask<Reply> AuthenticateAsync(EtcdCall call, AuthenticateRequest request)
     {
-        if (api.Gatekeeper is not { } keeper)
+        if (api.Authenticator is not { } keeper)
         {
             return EtcdStatus.AuthenticationOff;
         }

@@ -23,7 +23,7 @@ internal sealed class EtcdAccess(Http.Api api)
     /// <returns>Null without a refusal when nobody needs a token.</returns>
     public async ValueTask<(Caller? Caller, EtcdStatus? Refusal)> AdmitAsync(Credentials shown)
     {
-        if (api.Gatekeeper is not { } keeper)
+        if (api.Authenticator is not { } keeper)
         {
             return (null, null);
         }

@@ -34,11 +34,11 @@ internal sealed class UserService(Http.Api api, EtcdHeaders headers, Proposals p
 
     /// <summary>Says whether nodes ask for tokens already, for that is an option of theirs.</summary>
     public ValueTask<Reply> EnableAsync(EtcdCall call, AuthEnableRequest request) =>
-        new(api.Gatekeeper is null ? _switch : Reply.Of(new AuthEnableResponse { Header = headers.At(0) }));
+        new(api.Authenticator is null ? _switch : Reply.Of(new AuthEnableResponse { Header = headers.At(0) }));
 
     /// <inheritdoc cref="EnableAsync"/>
     public ValueTask<Reply> DisableAsync(EtcdCall call, AuthDisableRequest request) =>
-        new(api.Gatekeeper is not null ? _switch : Reply.Of(new AuthDisableResponse { Header = headers.At(0) }));
+        new(api.Authenticator is not null ? _switch : Reply.Of(new AuthDisableResponse { Header = headers.At(0) }));
 
     /// <summary>Makes a token, which may see how the cluster is, and nothing else yet.</summary>
     public async ValueTask<Reply> AddAsync(EtcdCall call, AuthUserAddRequest request)

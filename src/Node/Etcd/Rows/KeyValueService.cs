@@ -187,38 +187,16 @@ internal sealed class KeyValueService(Http.Api api, EtcdHeaders headers, Proposa
         if (isLocal)
         {
             await proposals.CatchUpAsync();
-        }
-        else if (await ConfirmAsync(call) is { } late)
-        {
-            return late;
-        }
 
-        return await BeginAsync(call);
-    }
-
-    /// <summary>
-    /// Has a first revision happen where there is none. etcd begins at 1, and programs read an answer's revision to watch from there:
-    /// 0 is left out of JSON, and stands for "from now on" in a watch.
-    /// </summary>
-    private async ValueTask<EtcdStatus?> BeginAsync(EtcdCall call)
-    {
-        // A local read needs no leader, also on a node that has applied nothing.
-        if (api.Store.Applied.Revision > 0 || api.Consensus.Leadership.Leader is null || await ConfirmAsync(call) is not null || api.Store.Applied.Revision > 0)
-        {
-            return null;
+            // A local read needs no leader, also on a node that has applied nothing.
+            if (api.Store.Applied.Revision > 0 || api.Consensus.Leadership.Leader is null)
+            {
+                return null;
+            }
         }
 
-        // A lease that ends at once leaves nothing behind.
-        var (granted, refusal) = await proposals.ProposeAsync(
-            EntryCodec.EncodeTransaction(Transaction.Of(new Operation.GrantLease(EtcdLimits.ShortestLease * 1000, Owner: null))), call);
-        if (granted is not Outcome.Transacted { Results: [OperationResult.LeaseGranted lease] })
-        {
-            return refusal;
-        }
-
-        (_, refusal) = await proposals.ProposeAsync(
-            EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([lease.Id], Term: 0))), call);
-        return refusal ?? await ConfirmAsync(call);
+        // Other requests go on at revision 0, but programs watch from the revision of a read: it is refused if there can be none.
+        return await ConfirmAsync(call) is { } late ? (isLocal ? null : late) : await proposals.BeginAsync(call);
     }
 
     /// <summary>What else a put is refused with when members of an earlier version would end at its key.</summary>

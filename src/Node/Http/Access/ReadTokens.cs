@@ -1,14 +1,10 @@
-using System.Text;
 using System.Text.Json;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Tables;
-using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Access;
 
 /// <summary><c>GET /v1/tokens</c> and <c>/v1/tokens/{name}</c>: what tokens there are, and what each may do. Nobody can be shown one again.</summary>
-/// <param name="name">The one that is asked for; null for all.</param>
-internal sealed class ReadTokens(string? name) : RowsRead
+internal static class ReadTokens
 {
     /// <summary>Answers the request for all.</summary>
     public static ValueTask AnswerAsync(Call call) => AnswerAsync(call, null, null);
@@ -20,55 +16,42 @@ internal sealed class ReadTokens(string? name) : RowsRead
         return AnswerAsync(call, name, problem);
     }
 
-    /// <inheritdoc/>
-    public override ValueTask ShowAsync(Call call, IRowReader view)
+    public static ValueTask ShowAsync(Call call, Result.TokenFound found)
     {
-        using (view)
+        call.SetHeaders(StatusCodes.Status200OK, found.Revision);
+        return call.EndJsonAsync(json => WriteMembers(json, found.Token));
+    }
+
+    public static ValueTask ShowAsync(Call call, Result.TokensListed tokens)
+    {
+        call.SetHeaders(StatusCodes.Status200OK, tokens.Revision);
+        return call.EndJsonAsync(json =>
         {
-            var revision = view.Position.Revision;
-            if (name is not null)
-            {
-                if (view.Get(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), revision) is not { } row)
-                {
-                    return call.RefuseAsync(TokenRevocation.Absent(name) with { Revision = revision });
-                }
-
-                call.SetHeaders(StatusCodes.Status200OK, revision);
-                return call.EndJsonAsync(json => WriteMembers(json, row));
-            }
-
-            call.SetHeaders(StatusCodes.Status200OK, revision);
-            call.Response.ContentType = "application/json";
-            return call.EndAsync(JsonText.Write(json =>
+            json.WriteNumber("revision", tokens.Revision);
+            json.WriteStartArray("items");
+            foreach (var token in tokens.Items)
             {
                 json.WriteStartObject();
-                json.WriteNumber("revision", revision);
-                json.WriteStartArray("items");
-                foreach (var row in view.Range(SystemTables.Tokens, KeyRange.All, revision))
-                {
-                    json.WriteStartObject();
-                    WriteMembers(json, row);
-                    json.WriteEndObject();
-                }
-
-                json.WriteEndArray();
+                WriteMembers(json, token);
                 json.WriteEndObject();
-            }));
-        }
+            }
+
+            json.WriteEndArray();
+        });
     }
 
     private static ValueTask AnswerAsync(Call call, string? name, Problem? problem)
     {
-        problem ??= call.Query.RefuseRest() ?? (DeleteRange.Conditions(call.Terms) is { } header
+        problem ??= call.Query.RefuseRest() ?? (call.Terms.Condition is { } header
             ? Problem.Malformed(header, $"{header} is about a row; a token has no entity tag")
             : null);
-        return problem is not null ? call.RefuseAsync(problem) : Reads.AnswerAsync(call, new ReadTokens(name));
+        return problem is not null ? call.RefuseAsync(problem) : ReadPath.RunAsync(call, name is null ? new TokenListing() : new TokenLookup(name));
     }
 
-    private static void WriteMembers(Utf8JsonWriter json, Row row)
+    private static void WriteMembers(Utf8JsonWriter json, NamedToken named)
     {
-        json.WriteString("name", Encoding.UTF8.GetString(row.Key.Span));
-        TokenRow.Read(row.Value).WriteMembers(json);
-        json.WriteNumber("revision", row.Revision);
+        json.WriteString("name", named.Name);
+        named.Token.WriteMembers(json);
+        json.WriteNumber("revision", named.Revision);
     }
 }

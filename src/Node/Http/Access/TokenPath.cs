@@ -20,7 +20,7 @@ internal static class TokenPath
 
     /// <summary>Refuses what makes no sense for a token.</summary>
     public static Problem? RefuseTerms(RequestTerms terms) =>
-        DeleteRange.Conditions(terms) is { } header
+        terms.Condition is { } header
             ? Problem.Malformed(header, $"{header} is about a row; a token is made or revoked whatever was there")
             : terms.Durability == Durability.Leader
                 ? Problem.Malformed(HeaderNames.Durability, "a token that may be lost again, or come back, is none: quorum or all")
@@ -34,5 +34,5 @@ internal static class TokenDelete
     public static ValueTask AnswerAsync(Call call) =>
         (TokenPath.Read(call, out var name) ?? call.Query.RefuseRest() ?? TokenPath.RefuseTerms(call.Terms)) is { } problem
             ? call.RefuseAsync(problem)
-            : Writes.AnswerAsync(call, new TokenRevocation(name), body: default);
+            : WritePath.RunAsync(call, new TokenRevocation(name), body: default);
 }

@@ -1,9 +1,7 @@
 using System.Collections.Immutable;
-using System.Text;
 using System.Text.Json;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Tables;
-using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Access;
 
@@ -11,7 +9,7 @@ namespace RaftCluster.Node.Http.Access;
 internal static class TokenPut
 {
     private const int Longest = 64 << 10;
-    private const int MostScopes = 64;
+    public const int MostScopes = 64;
 
     /// <summary>Answers the request.</summary>
     public static async ValueTask AnswerAsync(Call call)
@@ -35,11 +33,11 @@ internal static class TokenPut
                 problem = Refusals.OfInput(fault);
             }
 
-            problem ??= row is null ? null : AskBack(call, name, row);
+            problem ??= row is null ? null : TokenWrite.CheckScopes(call, name, row);
 
             await (problem is not null
                 ? call.RefuseAsync(problem)
-                : Writes.AnswerAsync(call, new TokenWrite(name, row!, secret), request!.Body));
+                : WritePath.RunAsync(call, new TokenWrite(name, row!, secret), request!.Body));
         }
     }
 
@@ -78,23 +76,6 @@ internal static class TokenPut
         secret = hash is null ? TokenRow.NewSecret() : null;
         row = new TokenRow(right, on, [.. hash is null ? TokenRow.HashOf(secret) : Convert.FromHexString(hash)]);
         return null;
-    }
-
-    /// <summary>Nobody means a <c>*</c> at the end as a letter. A token that has such a limit already may be made anew with it.</summary>
-    private static Problem? AskBack(Call call, string name, TokenRow row)
-    {
-        var at = row.On.Select(scope => scope.ToString()).ToList().FindIndex(scope => scope.EndsWith('*'));
-        if (at < 0)
-        {
-            return null;
-        }
-
-        var text = row.On[at].ToString();
-        using var rows = call.Api.Store.Read();
-        return rows.Get(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), rows.Position.Revision) is { } held
-            && TokenRow.Read(held.Value).On.Any(scope => scope.ToString() == text)
-                ? null
-                : Problem.Malformed(Places.Item("on", at), $"'{text}' ends in *, which would stand for itself: '{text.TrimEnd('*')}' is for every key that begins so");
     }
 
     private static ImmutableArray<Scope> ReadScopes(ObjectReader reader)

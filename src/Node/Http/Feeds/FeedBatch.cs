@@ -19,7 +19,7 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
     /// <summary>Answers with a batch, or with 204 when nothing came.</summary>
     public async ValueTask RunAsync()
     {
-        using var deadline = Deadline.Start(call.Terms.Wait, call.Api.Time);
+        using var deadline = call.StartDeadline();
         await using var over = deadline.Token.UnsafeRegister(static state => ((Feed)state!).Wake(), feed);
         await using var left = call.Aborted.UnsafeRegister(static state => ((Feed)state!).Wake(), feed);
         var withRows = feed.Next == 0;

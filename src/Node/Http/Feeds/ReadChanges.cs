@@ -9,7 +9,7 @@ internal static class ReadChanges
     public static ValueTask AnswerAsync(Call call)
     {
         var problem = FeedParameters.Read(in call.Query, call.Request.Headers, call.Api.History, out var query);
-        problem ??= DeleteRange.Conditions(call.Terms) is { } header
+        problem ??= call.Terms.Condition is { } header
             ? Problem.Malformed(header, $"{header} is about one row; a feed has no entity tag")
             : null;
         return problem is not null || query is null ? call.RefuseAsync(problem!) : AnswerAsync(call, query);

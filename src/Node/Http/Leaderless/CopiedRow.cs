@@ -10,47 +10,29 @@ namespace RaftCluster.Node.Http.Leaderless;
 internal static class CopiedRow
 {
     /// <summary>Shows a row.</summary>
-    public static async ValueTask GetAsync(Call call, Table table)
+    public static ValueTask GetAsync(Call call, Table table)
     {
         RowTerms terms = default;
         var all = false;
         var problem = Routes.ReadKey(call, out var key)
-            ?? (call.Query.Take("rev") is null ? null : NoHistory())
-            ?? CopyTerms.OfRead(call, table, out terms)
+            ?? (call.Query.Take("rev") is null ? null : CopyRefusals.NoHistory())
+            ?? CopyTerms.OfRead(call, table, CopyParameters.TakeN(call), out terms)
             ?? call.Query.TakeSwitch("conflicts", out all)
             ?? call.Query.RefuseRest("conflicts");
-        if (problem is not null)
-        {
-            await call.RefuseAsync(problem);
-            return;
-        }
-
-        using var deadline = Deadline.Start(call.Terms.Wait, call.Api.Time);
-        var outcome = await call.Api.Leaderless!.Rows.ReadAsync(table, key, terms, deadline.Token);
-        await (outcome is not RowOutcome.Found found ? RefuseAsync(call, outcome)
-            : all ? CopiedVersions.Show(call, key, found).ShowAsync(call, table)
-            : ShowAsync(call, table, found));
+        return problem is not null ? call.RefuseAsync(problem) : CopyRowRequests.ReadAsync(call, table, key, terms, all);
     }
-
-    /// <summary>What a request for an earlier revision is refused with.</summary>
-    public static Problem NoHistory() =>
-        Problem.Malformed("rev", "rev is of tables with a leader: this one has no history, and keeps the newest version alone; leave rev out, or use a table with a leader");
 
     /// <summary>Writes a row: the body is its value.</summary>
     public static ValueTask PutAsync(Call call, Table table) =>
-        Routes.ReadKey(call, out var key) is { } problem ? call.RefuseAsync(problem) : PutAsync(call, table, key, isNew: false);
+        Routes.ReadKey(call, out var key) is { } problem ? call.RefuseAsync(problem) : PutAsync(call, table, key);
 
-    /// <summary>Writes a row under a key.</summary>
-    /// <param name="call">The request.</param>
-    /// <param name="table">The table.</param>
-    /// <param name="key">The key.</param>
-    /// <param name="isNew">Whether the key was made for it, and is to be told.</param>
-    public static async ValueTask PutAsync(Call call, Table table, byte[] key, bool isNew)
+    /// <summary>Writes a row under a key; null has one made.</summary>
+    public static async ValueTask PutAsync(Call call, Table table, byte[]? key)
     {
         RowTerms terms = default;
         var ttl = 0L;
-        var problem = CopyTerms.OfWrite(call, table, out terms)
-            ?? CopyTerms.ReadTtl(call, out ttl)
+        var problem = CopyTerms.OfWrite(call, table, CopyParameters.TakeN(call), out terms)
+            ?? CopyParameters.ReadTtl(call, out ttl)
             ?? call.Query.RefuseRest("ttl");
         JsonRequest? request = null;
         if (problem is null)
@@ -60,13 +42,7 @@ internal static class CopiedRow
 
         using (request)
         {
-            byte[] row = [];
-            if (problem is null && RowInput.Read(table.Definition, request!.Json, new Moment(call.Api.Time.GetUtcNow()), out row) is { } fault)
-            {
-                problem = Refusals.OfInput(fault);
-            }
-
-            await (problem is not null ? call.RefuseAsync(problem) : WriteAsync(call, table, key, row, ttl, terms, isNew));
+            await (problem is not null ? call.RefuseAsync(problem) : CopyRowRequests.PutAsync(call, table, key, request!.Json, ttl, terms));
         }
     }
 
@@ -75,30 +51,17 @@ internal static class CopiedRow
     {
         RowTerms terms = default;
         var problem = Routes.ReadKey(call, out var key)
-            ?? CopyTerms.OfWrite(call, table, out terms)
+            ?? CopyTerms.OfWrite(call, table, CopyParameters.TakeN(call), out terms)
             ?? call.Query.RefuseRest();
-        return problem is not null ? call.RefuseAsync(problem) : WriteAsync(call, table, key, null, 0, terms);
+        return problem is not null ? call.RefuseAsync(problem) : CopyRowRequests.DeleteAsync(call, table, key, terms);
     }
 
     /// <summary>Refuses to merge into a row.</summary>
-    public static ValueTask PatchAsync(Call call, Table table) => call.RefuseAsync(Problem.Malformed(
-        "method", $"PATCH needs a table with a leader: in {table.Name} two patches at once could undo each other; GET the row and PUT it whole"));
+    public static ValueTask PatchAsync(Call call, Table table) => call.RefuseAsync(CopyRefusals.NoPatch(table));
 
-    private static async ValueTask WriteAsync(Call call, Table table, byte[] key, byte[]? row, long ttl, RowTerms terms, bool isNew = false)
+    public static ValueTask ShowAsync(Call call, Result.CopyFound result)
     {
-        using var deadline = Deadline.Start(call.Terms.Wait, call.Api.Time);
-        var outcome = await call.Api.Leaderless!.Rows.WriteAsync(
-            table, key, row is null ? null : (ReadOnlyMemory<byte>?)row, ttl, call.Terms.Copies?.Resolve, terms, deadline.Token);
-        await (outcome switch
-        {
-            RowOutcome.Written written => ShowAsync(call, written, isNew ? (table.Name, System.Text.Encoding.ASCII.GetString(key)) : default),
-            RowOutcome.Removed removed => ShowAsync(call, removed),
-            _ => RefuseAsync(call, outcome),
-        });
-    }
-
-    private static ValueTask ShowAsync(Call call, Table table, RowOutcome.Found found)
-    {
+        var (table, found) = result;
         var row = found.Row;
         if (Conditional.SetHeaders(
             call,
@@ -134,8 +97,9 @@ internal static class CopiedRow
         return default;
     }
 
-    private static ValueTask ShowAsync(Call call, RowOutcome.Written written, (string Table, string Key) made)
+    public static ValueTask ShowAsync(Call call, Result.CopyWritten made)
     {
+        var written = made.Outcome;
         var row = written.Row;
         SetHeaders(call, row.Version == 1 ? StatusCodes.Status201Created : StatusCodes.Status200OK, written.Copies, written.IsEnough);
         call.Response.Headers.ETag = Call.ETag(row.Revision);
@@ -156,8 +120,9 @@ internal static class CopiedRow
         return call.EndJsonAsync($"{{\"revision\":{row.Revision},\"version\":{row.Version}{key},\"created\":{row.Created}{Expiry(row)}}}");
     }
 
-    private static ValueTask ShowAsync(Call call, RowOutcome.Removed removed)
+    public static ValueTask ShowAsync(Call call, Result.CopyRemoved result)
     {
+        var removed = result.Outcome;
         SetHeaders(call, StatusCodes.Status200OK, removed.Copies, removed.IsEnough);
         return call.EndJsonAsync($"{{\"revision\":{removed.Time},\"deleted\":true}}");
     }
@@ -170,6 +135,4 @@ internal static class CopiedRow
 
     private static string Expiry(ShownRow row) =>
         row.Expires is { } expires ? $",\"expires\":\"{Locks.Instant.Show(expires)}\"" : "";
-
-    private static ValueTask RefuseAsync(Call call, RowOutcome outcome) => call.RefuseAsync(CopyRefusals.Of(outcome));
 }

@@ -16,7 +16,7 @@ internal static class ServedBy
     public static Handler Table(Handler leader, LeaderlessHandler copies) => call =>
         Find(call) is { } table ? copies(call, table)
         : HomeRequest.TryAnswer(call, out var answer) ? answer
-        : Stated(call) is { } term ? FindNewestAsync(call, term, copies)
+        : Stated(call) is not null ? FindNewestAsync(call, copies)
         : leader(call);
 
     /// <summary>Refuses what a request asks of copies, where there is no table that has none but copies.</summary>
@@ -28,38 +28,17 @@ internal static class ServedBy
 
     /// <summary>The table in the path, when it has no leader as far as this node knows.</summary>
     private static Table? Find(Call call) =>
-        call.Api.Leaderless is { } node && node.Tables.Leaderless.Count > 0 && TablePath.Read(call, out var name) is null
-            ? node.Tables.FindLeaderless(name)
-            : null;
+        RequestRouter.HasLeaderless(call.Api) && TablePath.Read(call, out var name) is null ? RequestRouter.Leaderless(call.Api, name) : null;
 
     /// <summary>The request says what it wants of the copies, so its table was made a moment ago, or has a leader: this node finds out.</summary>
-    private static async ValueTask FindNewestAsync(Call call, string term, LeaderlessHandler copies)
+    private static async ValueTask FindNewestAsync(Call call, LeaderlessHandler copies)
     {
-        using (var deadline = Deadline.Start(call.Terms.Wait, call.Api.Time))
+        await (TablePath.Read(call, out var name) is not null ? call.RefuseAsync(Refuse(call)!) : await RequestRouter.FindNewestAsync(call, name) switch
         {
-            _ = await call.Api.Gate.ConfirmAsync(deadline.Token);
-        }
-
-        await (Find(call) is { } table ? copies(call, table)
-            : FindShared(call) is { } shared ? SharedRow.AnswerAsync(call, shared)
-            : TablePath.Read(call, out var name) is null && !IsThere(call, name) ? call.RefuseAsync(TableChecks.Absent(name))
-            : call.RefuseAsync(Refuse(call)!));
-    }
-
-    /// <summary>The table in the path, when other clusters write it too: its rows can have several versions.</summary>
-    private static Table? FindShared(Call call)
-    {
-        using var rows = call.Api.Store.Read();
-        return TablePath.Read(call, out var name) is null
-            && call.Terms.Copies is null or { Resolve: not null }
-            && call.Api.Definitions.Find(rows, name, rows.Position.Revision) is { Definition.Sites.IsEmpty: false } table
-                ? table
-                : null;
-    }
-
-    private static bool IsThere(Call call, string name)
-    {
-        using var rows = call.Api.Store.Read();
-        return call.Api.Definitions.Find(rows, name, rows.Position.Revision) is not null;
+            null => call.RefuseAsync(TableChecks.Absent(name)),
+            { Definition.Leaderless: not null } table => copies(call, table),
+            { Definition.Sites.IsEmpty: false } shared when call.Terms.Copies is null or { Resolve: not null } => SharedRow.AnswerAsync(call, shared),
+            _ => call.RefuseAsync(Refuse(call)!),
+        });
     }
 }

@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http.Leaderless;
 
@@ -9,21 +8,16 @@ namespace RaftCluster.Node.Http.Leaderless;
 internal static class TableCopies
 {
     /// <summary>Shows what each node has.</summary>
-    public static async ValueTask GetAsync(Call call)
-    {
-        var (problem, table) = await FindAsync(call);
-        if (problem is not null)
-        {
-            await call.RefuseAsync(problem);
-            return;
-        }
+    public static ValueTask GetAsync(Call call) =>
+        ReadTable(call, out var table) is { } problem ? call.RefuseAsync(problem) : CopyTableRequests.SurveyAsync(call, table);
 
-        var waiting = call.Api.Leaderless!.Waiting;
-        var copies = await call.Api.Leaderless.Survey.AskAsync(table, call.Aborted);
+    public static ValueTask ShowAsync(Call call, Result.CopiesListed listed)
+    {
+        var (table, waiting, copies) = listed;
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
-        await call.EndJsonAsync(json =>
+        return call.EndJsonAsync(json =>
         {
-            json.WriteString("table", table.Name);
+            json.WriteString("table", table);
             json.WriteStartArray("copies");
             foreach (var (node, state) in copies)
             {
@@ -72,25 +66,17 @@ internal static class TableCopies
     }
 
     /// <summary>Compares now.</summary>
-    public static ValueTask PostAsync(Call call) => call.Query.TakeSwitch("accept-loss", out var acceptsLoss) is { } problem
-        ? call.RefuseAsync(problem)
-        : CompareAsync(call, acceptsLoss);
+    public static ValueTask PostAsync(Call call) => call.Query.TakeSwitch("accept-loss", out var acceptsLoss) is { } unclear ? call.RefuseAsync(unclear)
+        : ReadTable(call, out var table) is { } problem ? call.RefuseAsync(problem)
+        : CopyTableRequests.CompareAsync(call, table, acceptsLoss);
 
-    private static async ValueTask CompareAsync(Call call, bool acceptsLoss)
+    public static ValueTask ShowAsync(Call call, Result.CopiesCompared compared)
     {
-        var (problem, table) = await FindAsync(call);
-        if (problem is not null)
-        {
-            await call.RefuseAsync(problem);
-            return;
-        }
-
-        var survey = call.Api.Leaderless!.Survey;
-        var results = await (acceptsLoss ? survey.AcceptLossAsync(table, call.Aborted) : survey.CompareAsync(table, call.Aborted));
+        var (table, results) = compared;
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
-        await call.EndJsonAsync(json =>
+        return call.EndJsonAsync(json =>
         {
-            json.WriteString("table", table.Name);
+            json.WriteString("table", table);
             json.WriteString("node", call.Api.Options.Node);
             json.WriteStartArray("compared");
             foreach (var (node, result) in results)
@@ -108,34 +94,5 @@ internal static class TableCopies
         });
     }
 
-    private static async ValueTask<(Problem? Problem, Table Table)> FindAsync(Call call)
-    {
-        if ((TablePath.Read(call, out var name) ?? call.Query.RefuseRest()) is { } wrong)
-        {
-            return (wrong, null!);
-        }
-
-        if (call.Api.Leaderless?.Tables.FindLeaderless(name) is null)
-        {
-            // It may have been made a moment ago.
-            using var deadline = Deadline.Start(call.Terms.Wait, call.Api.Time);
-            _ = await call.Api.Gate.ConfirmAsync(deadline.Token);
-        }
-
-        return (Find(call, name, "table", out var table), table);
-    }
-
-    private static Problem? Find(Call call, string name, string field, out Table table)
-    {
-        table = call.Api.Leaderless?.Tables.FindLeaderless(name)!;
-        if (table is not null)
-        {
-            return null;
-        }
-
-        using var rows = call.Api.Store.Read();
-        return call.Api.Definitions.Find(rows, name, rows.Position.Revision) is null
-            ? TableChecks.Absent(name)
-            : Problem.Malformed(field, $"{name} has a leader, whose log makes all copies the same: only tables without one have copies that can differ");
-    }
+    private static Problem? ReadTable(Call call, out string table) => TablePath.Read(call, out table) ?? call.Query.RefuseRest();
 }

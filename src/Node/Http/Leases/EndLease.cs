@@ -9,6 +9,6 @@ internal static class EndLease
     public static ValueTask AnswerAsync(Call call)
     {
         var problem = LeasePath.Read(call, out var id) ?? call.Query.RefuseRest() ?? LeasePath.RefuseTerms(call.Terms);
-        return problem is not null ? call.RefuseAsync(problem) : Writes.AnswerAsync(call, new LeaseEnd(id), body: default);
+        return problem is not null ? call.RefuseAsync(problem) : WritePath.RunAsync(call, new LeaseEnd(id), body: default);
     }
 }

@@ -1,5 +1,6 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Leases;
+using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http.Leases;
 
@@ -12,28 +13,13 @@ internal static class KeepLease
         var problem = LeasePath.Read(call, out var id) ?? call.Query.RefuseRest() ?? LeasePath.RefuseTerms(call.Terms);
         return problem is not null
             ? call.RefuseAsync(problem)
-            : LeaderCalls.AnswerAsync(call, async (call, cancellation) =>
-                await ShowAsync(call, id, await call.Api.Leases.KeepAliveAsync(id, cancellation)));
+            : LeaseRequests.KeepAliveAsync(call, id);
     }
 
-    private static async ValueTask<bool> ShowAsync(Call call, long id, LeaseAnswer answer)
+    public static ValueTask ShowAsync(Call call, Result.LeaseKept lease)
     {
-        switch (answer)
-        {
-            case LeaseAnswer.NotLeader:
-                return false;
-            case LeaseAnswer.Alive alive:
-                call.IsFresh = true;
-                call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
-                await call.EndJsonAsync(
-                    $"{{{Tables.ExactJson.OfId("id", id)},\"ttl\":\"{Configuration.Duration.Format(alive.Term)}\",\"remainingMs\":{(long)alive.Remaining.TotalMilliseconds}}}");
-                return true;
-            default:
-                call.IsFresh = true;
-                await call.RefuseAsync(answer is LeaseAnswer.Ending
-                    ? LeaseChecks.Absent(id, "its time was over, and its end is under way")
-                    : LeaseChecks.Absent(id));
-                return true;
-        }
+        call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
+        return call.EndJsonAsync(
+            $"{{{ExactJson.OfId("id", lease.Id)},\"ttl\":\"{Duration.Format(lease.Ttl)}\",\"remainingMs\":{(long)lease.Remaining.TotalMilliseconds}}}");
     }
 }

@@ -19,7 +19,7 @@ internal static class LeasePath
 
     /// <summary>Refuses what makes no sense for a lease or a lock: a condition on a row's tag, an answer before the commit.</summary>
     public static Problem? RefuseTerms(RequestTerms terms) =>
-        DeleteRange.Conditions(terms) is { } header
+        terms.Condition is { } header
             ? Problem.Malformed(header, $"{header} is about a row; leases and locks have no entity tag")
             : terms.Durability == Consensus.Durability.Leader
                 ? Problem.Malformed(HeaderNames.Durability, "a lease or a lock that may be lost again is none: quorum or all")

@@ -10,21 +10,6 @@ namespace RaftCluster.Node.Http.Locks;
 internal static class AcquireLock
 {
     /// <summary>Answers the request.</summary>
-    public static async ValueTask AnswerAsync(Call call)
-    {
-        if (LockRequest.Read(call, out var acquire, out var wait) is { } problem)
-        {
-            await call.RefuseAsync(problem);
-            return;
-        }
-
-        call.IsRepeatable = true;
-        using var write = new LockAcquisition(call, acquire, wait);
-        do
-        {
-            write.BeginTry();
-            await Writes.AnswerAsync(call, write, body: default);
-        }
-        while (write.GoesOn);
-    }
+    public static ValueTask AnswerAsync(Call call) =>
+        LockRequest.Read(call, out var acquire, out var wait) is { } problem ? call.RefuseAsync(problem) : LockRequests.AcquireAsync(call, acquire, wait);
 }

@@ -1,8 +1,5 @@
-using System.Collections.Immutable;
-using System.Text;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Http.Leases;
-using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Locks;
@@ -11,7 +8,6 @@ namespace RaftCluster.Node.Http.Locks;
 internal static class LockRequest
 {
     private const string DefaultTtl = "10s";
-    private const int MostGuards = 16;
 
     /// <summary>Reads it, and settles who the owner is when the request does not say.</summary>
     /// <returns>What is wrong with it; null when nothing is.</returns>
@@ -24,7 +20,7 @@ internal static class LockRequest
         problem ??= unclear;
         var owner = call.Query.Take("owner");
         problem ??= owner is null ? null : LeaseChecks.CheckOwner(owner);
-        unclear = ReadGuards(call, out var guards);
+        unclear = LockRequests.BindGuards(call.Api, name, call.Query.TakeAll("guard"), call.Query.Take("guard-table"), out var guards);
         problem ??= unclear ?? call.Query.RefuseRest("ttl", "owner", "guard", "guard-table") ?? LeasePath.RefuseTerms(terms);
         if (problem is null && terms.WaitParameter is not null && !terms.IsForwarded)
         {
@@ -52,44 +48,5 @@ internal static class LockRequest
         var owner = Guid.CreateVersion7(call.Api.Time.GetUtcNow()).ToString();
         call.Add("owner", owner);
         return owner;
-    }
-
-    /// <summary>Whether the lock has this guard already: whoever took it so before may take it again.</summary>
-    private static bool IsGuarded(Call call, string table, string prefix) =>
-        LockPath.Read(call, out var name) is null && call.Api.LockQueue.Look(name).Row?.Guards.Contains(new Guard(table, prefix)) is true;
-
-    private static Problem? ReadGuards(Call call, out ImmutableArray<Guard> guards)
-    {
-        var prefixes = call.Query.TakeAll("guard");
-        var table = call.Query.Take("guard-table");
-        guards = [.. prefixes.Select(prefix => new Guard(table ?? TableNames.KeyValue, prefix)).Distinct()];
-        if (table is not null && prefixes.Count == 0)
-        {
-            return Problem.Malformed("guard-table", "guard-table needs guard: what the keys of that table begin with");
-        }
-
-        if (table is not null && table != TableNames.KeyValue && !TableNames.IsValid(table))
-        {
-            return Problem.Malformed("guard-table", $"guard-table is no table of users: {TableNames.Form}");
-        }
-
-        if (table is not null && call.Api.Leaderless?.Tables.FindLeaderless(table) is not null)
-        {
-            return TableChecks.NeedsLeader(table, "guard-table");
-        }
-
-        if (prefixes.Count > MostGuards)
-        {
-            return Problem.Malformed("guard", $"guard is stated more than {MostGuards} times");
-        }
-
-        if (prefixes.FirstOrDefault(prefix => prefix.EndsWith('*')) is { } starred && !IsGuarded(call, table ?? TableNames.KeyValue, starred))
-        {
-            return Problem.Malformed("guard", $"guard '{starred}' ends in *, which would stand for itself: '{starred.TrimEnd('*')}' guards every key that begins so");
-        }
-
-        return prefixes.Any(prefix => Encoding.UTF8.GetByteCount(prefix) > FieldLimits.MaximumKeyLength)
-            ? Problem.Malformed("guard", $"guard has at most {FieldLimits.MaximumKeyLength} bytes, as a key has")
-            : null;
     }
 }

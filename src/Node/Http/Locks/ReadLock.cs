@@ -1,38 +1,24 @@
-using System.Text;
 using System.Text.Json;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Http.Leases;
-using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Locks;
 
 namespace RaftCluster.Node.Http.Locks;
 
 /// <summary><c>GET /v1/locks/{name}</c>: who holds a lock, who waits for it in which order, and what it guards.</summary>
-internal sealed class ReadLock(string name) : RowsRead
+internal static class ReadLock
 {
     /// <summary>Answers the request.</summary>
     public static ValueTask AnswerAsync(Call call)
     {
         var problem = LockPath.Read(call, out var name) ?? call.Query.RefuseRest() ?? LeasePath.RefuseTerms(call.Terms);
-        return problem is not null ? call.RefuseAsync(problem) : Reads.AnswerAsync(call, new ReadLock(name));
+        return problem is not null ? call.RefuseAsync(problem) : ReadPath.RunAsync(call, new LockLookup(name));
     }
 
-    /// <inheritdoc/>
-    public override ValueTask ShowAsync(Call call, IRowReader view)
+    public static ValueTask ShowAsync(Call call, Result.LockFound found)
     {
-        using (view)
-        {
-            var revision = view.Position.Revision;
-            if (view.Get(SystemTables.Locks, Encoding.UTF8.GetBytes(name), revision) is not { } row)
-            {
-                return call.RefuseAsync(new Problem(
-                    ProblemCode.Absent, "nobody holds this lock, and it guards nothing")
-                { Revision = revision });
-            }
-
-            call.SetHeaders(StatusCodes.Status200OK, revision);
-            return call.EndJsonAsync(json => Write(json, LockRow.Read(row.Value.Span), revision));
-        }
+        call.SetHeaders(StatusCodes.Status200OK, found.Revision);
+        return call.EndJsonAsync(json => Write(json, found.Name, found.Row, found.Revision));
     }
 
     /// <summary>Writes who holds a lock, and what it guards.</summary>
@@ -59,7 +45,7 @@ internal sealed class ReadLock(string name) : RowsRead
         json.WriteEndArray();
     }
 
-    private void Write(Utf8JsonWriter json, LockRow row, long revision)
+    private static void Write(Utf8JsonWriter json, string name, LockRow row, long revision)
     {
         WriteHolding(json, name, row);
         json.WriteStartArray("waiters");

@@ -14,7 +14,7 @@ internal static class ReleaseLock
     public static ValueTask AnswerAsync(Call call)
     {
         var problem = Read(call, out var release) ?? LeasePath.RefuseTerms(call.Terms);
-        return problem is not null ? call.RefuseAsync(problem) : Writes.AnswerAsync(call, new LockRelease(release), body: default);
+        return problem is not null ? call.RefuseAsync(problem) : WritePath.RunAsync(call, new LockRelease(release), body: default);
     }
 
     private static Problem? Read(Call call, out Operation.ReleaseLock release)

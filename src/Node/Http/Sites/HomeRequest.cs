@@ -6,7 +6,6 @@ using System.Text.Json.Nodes;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Sites;
-using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Sites;
@@ -24,36 +23,28 @@ internal sealed partial class HomeRequest(Call call, SiteRow site, byte[] key, s
     /// <summary>Parameters that are of this cluster, or are sent as headers.</summary>
     private static readonly string[] _own = ["if-match", "wait", "session", "site", "forward", "consistency", "fallback", "max-staleness"];
 
+    private HomeWrite Here => field ??= new(call, site, table);
+
     /// <summary>Answers a request whose row has its home elsewhere.</summary>
     /// <returns>False when it is for this cluster to answer.</returns>
     public static bool TryAnswer(Call call, out ValueTask answer)
     {
         answer = default;
-        if (!call.Api.Store.HasHomes || (call.Terms.Site ?? (call.IsWrite ? SiteTerm.Home : SiteTerm.Here)) == SiteTerm.Here)
+        if (!RequestRouter.MayGoHome(call))
         {
             return false;
         }
 
-        using var rows = call.Api.Store.Read();
         byte[] key = [];
         if (TablePath.Read(call, out var table) is not null
             || (call.KeyText.Length > 0 && Routes.ReadKey(call, out key) is not null)
             || (call.KeyText.Length == 0 && !HttpMethods.IsPost(call.Method))
-            || call.Api.Definitions.Find(rows, table, rows.Position.Revision) is not { Definition.Homes: { IsEmpty: false } homes })
+            || RequestRouter.HomeOf(call.Api, table, key) is not { } home)
         {
             return false;
         }
 
-        var (own, others) = SiteRow.ReadAll(rows);
-        var home = HomeDefinition.SiteOf(homes, key);
-        if (home == own?.Name)
-        {
-            return false;
-        }
-
-        answer = others.FirstOrDefault(other => other.Name == home) is { } site
-            ? new HomeRequest(call, site, key, table).AnswerAsync()
-            : call.RefuseAsync(Away($"the site {home}, where the row is written, is not linked with this one: 'raftctl site add {home} URL'"));
+        answer = home.Site is { } site ? new HomeRequest(call, site, key, table).AnswerAsync() : call.RefuseAsync(home.Refusal!);
         return true;
     }
 
@@ -68,7 +59,7 @@ internal sealed partial class HomeRequest(Call call, SiteRow site, byte[] key, s
 
         problem ??= call.Query.Take("lease") is null ? null
             : Problem.Malformed("lease", $"lease is of this cluster, and the row is written at the site {site.Name}: use ttl");
-        using var deadline = Deadline.Start(call.Terms.Wait, call.Api.Time);
+        using var deadline = call.StartDeadline();
         string? match = null;
         if (problem is null && call.Terms.IfMatch is { } tags)
         {
@@ -81,7 +72,7 @@ internal sealed partial class HomeRequest(Call call, SiteRow site, byte[] key, s
             return;
         }
 
-        var before = Find(key);
+        var before = Here.Find(key);
         var (answer, failure) = await SendAsync(call.Method, Target(), sent, match, deadline);
         if (answer is null)
         {
@@ -100,17 +91,9 @@ internal sealed partial class HomeRequest(Call call, SiteRow site, byte[] key, s
     /// <summary>A tag is of this cluster. When the row is here as it is there, the tag that it has there says the same.</summary>
     private async ValueTask<(Problem? Problem, string? Match)> TranslateAsync(Deadline deadline)
     {
-        string? id;
-        using (var rows = call.Api.Store.Read())
+        if (Here.FindVersion(key, out var id) is { } refused)
         {
-            var revision = rows.Position.Revision;
-            var known = rows.Get(table, key, revision);
-            if (!call.Terms.When.Accepts(known?.Revision ?? 0) || call.Api.Definitions.Find(rows, table, revision) is not { } found)
-            {
-                return (Refusals.Precondition(call.Terms, revision, known?.Revision ?? 0), null);
-            }
-
-            id = SharedConflicts.Read(rows, found, key, SiteNames.Read(rows, found)).Versions[0].Id;
+            return (refused, null);
         }
 
         var (answer, failure) = await SendAsync("GET", $"{call.Target.Path}?conflicts=true", [], match: null, deadline);
@@ -123,7 +106,7 @@ internal sealed partial class HomeRequest(Call call, SiteRow site, byte[] key, s
         {
             if (answer.StatusCode is not (HttpStatusCode.OK or HttpStatusCode.NotFound))
             {
-                return (Away($"the row is written at the site {site.Name}, which answers {(int)answer.StatusCode} {answer.ReasonPhrase}; nothing was done"), null);
+                return (HomeWrite.Away($"the row is written at the site {site.Name}, which answers {(int)answer.StatusCode} {answer.ReasonPhrase}; nothing was done"), null);
             }
 
             using var json = JsonDocument.Parse(await answer.Content.ReadAsByteArrayAsync(call.Aborted));
@@ -150,7 +133,7 @@ internal sealed partial class HomeRequest(Call call, SiteRow site, byte[] key, s
                 {
                     // The client's token was good for this here: what lacks is this site's own.
                     answer.Dispose();
-                    return (null, Away($"the row is written at the site {site.Name}, which refuses this one's token: see --site-tokens; nothing was done"));
+                    return (null, HomeWrite.Away($"the row is written at the site {site.Name}, which refuses this one's token: see --site-tokens; nothing was done"));
                 }
 
                 if (answer.StatusCode >= HttpStatusCode.InternalServerError)
@@ -177,7 +160,7 @@ internal sealed partial class HomeRequest(Call call, SiteRow site, byte[] key, s
             }
         }
 
-        return (null, Away($"the row is written at the site {site.Name}, and {why}; nothing was done"));
+        return (null, HomeWrite.Away($"the row is written at the site {site.Name}, and {why}; nothing was done"));
     }
 
     private void CopyHeaders(HttpRequestMessage request, string method, string? match, Deadline deadline)
@@ -218,13 +201,13 @@ internal sealed partial class HomeRequest(Call call, SiteRow site, byte[] key, s
     {
         var body = JsonNode.Parse(await answer.Content.ReadAsByteArrayAsync(call.Aborted))!.AsObject();
         var written = (long)body["revision"]!;
-        if (await ArriveAsync(written, deadline) is not { } arrived)
+        if (await Here.ArriveAsync(written, deadline) is not { } arrived)
         {
-            await call.RefuseAsync(NotArrived());
+            await call.RefuseAsync(Here.NotArrived());
             return;
         }
 
-        var row = Find(key.Length > 0 ? key : Encoding.UTF8.GetBytes((string?)body["key"] ?? ""));
+        var row = Here.Find(key.Length > 0 ? key : Encoding.UTF8.GetBytes((string?)body["key"] ?? ""));
         // With the revision of a later write, the client's next If-Match would overwrite what it has never read.
         var revision = row is not null && await IsOwnAsync(row, before, answer, deadline) ? row.Revision : arrived;
         body["revision"] = revision;
@@ -247,12 +230,6 @@ internal sealed partial class HomeRequest(Call call, SiteRow site, byte[] key, s
         await call.EndAsync(Encoding.UTF8.GetBytes(body.ToJsonString()));
     }
 
-    private Row? Find(byte[] wanted)
-    {
-        using var rows = call.Api.Store.Read();
-        return wanted.Length == 0 ? null : rows.Get(table, wanted, rows.Position.Revision);
-    }
-
     /// <summary>Whether the row here is the one that this request wrote, and not that of a later writer.</summary>
     private async ValueTask<bool> IsOwnAsync(Row row, Row? before, HttpResponseMessage written, Deadline deadline)
     {
@@ -264,32 +241,6 @@ internal sealed partial class HomeRequest(Call call, SiteRow site, byte[] key, s
         using var present = key.Length == 0 ? null : (await SendAsync("HEAD", call.Target.Path, [], match: null, deadline)).Answer;
         return present?.Headers.ETag is { } tag && tag.Equals(written.Headers.ETag);
     }
-
-    /// <summary>Waits until what the other site had at a revision is here.</summary>
-    /// <returns>A revision of this cluster that has it, and is no row's own; null when the time is over first.</returns>
-    private async ValueTask<long?> ArriveAsync(long revision, Deadline deadline)
-    {
-        while (!deadline.IsOver)
-        {
-            long next;
-            using (var rows = call.Api.Store.Read())
-            {
-                if (SiteRow.Read(rows, site.Name) is { } now && now.Position >= revision && now.Copied.Any(copy => copy.Table == table))
-                {
-                    return now.Revision;
-                }
-
-                next = rows.Position.Revision + 1;
-            }
-
-            _ = await call.Api.Gate.WaitForRevisionAsync(next, deadline.Token);
-        }
-
-        return null;
-    }
-
-    private Problem NotArrived() =>
-        new(ProblemCode.DurabilityTimeout, $"the write is applied at the site {site.Name}, and has not come here yet") { Outcome = ProblemOutcome.Applied };
 
     /// <summary>Hands on what the other site says; its revisions and tags would mean other rows here.</summary>
     private async ValueTask RelayAsync(HttpResponseMessage answer)
@@ -307,6 +258,4 @@ internal sealed partial class HomeRequest(Call call, SiteRow site, byte[] key, s
 
         await call.EndAsync(body);
     }
-
-    private static Problem Away(string why) => new(ProblemCode.NotHome, why) { Retryable = true };
 }

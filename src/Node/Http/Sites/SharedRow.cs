@@ -1,5 +1,4 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Sites;
 using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http.Sites;
@@ -27,30 +26,14 @@ internal static class SharedRow
         {
             await (problem is not null
                 ? call.RefuseAsync(problem)
-                : Writes.AnswerAsync(call, new SharedResolution(table.Name, key, request?.Json, context), request?.Body));
+                : WritePath.RunAsync(call, new SharedResolution(table.Name, key, request?.Json, context), request?.Body));
         }
     }
 
     /// <summary>Answers <c>GET …/rows/{key}?conflicts=true</c>: all versions, and the context of a write that replaces them.</summary>
-    public static async ValueTask GetAsync(Call call, Table table)
+    public static ValueTask GetAsync(Call call, Table table)
     {
-        var all = false;
-        var problem = Routes.ReadKey(call, out var key) ?? call.Query.TakeSwitch("conflicts", out all) ?? call.Query.RefuseRest("conflicts");
-        if (problem is not null)
-        {
-            await call.RefuseAsync(problem);
-            return;
-        }
-
-        using var rows = call.Api.Store.Read();
-        var found = SharedConflicts.Read(rows, table, key, SiteNames.Read(rows, table));
-        if (rows.Get(table.Name, key, rows.Position.Revision) is { } row)
-        {
-            call.Response.Headers.ETag = Call.ETag(row.Revision);
-        }
-
-        await (found.Versions.Count > 0
-            ? found.ShowAsync(call, table)
-            : call.RefuseAsync(new Problem(ProblemCode.Absent, "there is no row of this key") { Revision = rows.Position.Revision }));
+        var problem = Routes.ReadKey(call, out var key) ?? call.Query.TakeSwitch("conflicts", out _) ?? call.Query.RefuseRest("conflicts");
+        return problem is not null ? call.RefuseAsync(problem) : ConflictRequests.ReadSharedAsync(call, table, key);
     }
 }

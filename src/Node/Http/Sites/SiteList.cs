@@ -1,4 +1,5 @@
 using System.Text.Json;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Sites;
@@ -11,33 +12,20 @@ internal static class SiteList
     /// <summary>Answers the request.</summary>
     public static ValueTask AnswerAsync(Call call) => call.Query.RefuseRest() is { } problem
         ? call.RefuseAsync(problem)
-        : LeaderCalls.AnswerAsync(call, static async (call, cancellation) =>
-        {
-            if (call.Api.Consensus.Leadership.Role != Role.Leader)
-            {
-                return false;
-            }
+        : SiteListing.RunAsync(call);
 
-            _ = call.Api.Sites!.IsNamed || await call.Api.Sites.WaitForNameAsync(cancellation);
-            await ShowAsync(call);
-            return true;
-        });
-
-    private static ValueTask ShowAsync(Call call)
+    public static ValueTask ShowAsync(Call call, Result.SitesListed listed)
     {
-        using var rows = call.Api.Store.Read();
-        var (own, sites, conflicts) = (OwnSite.Read(rows), call.Api.Sites!.Survey(rows), call.Api.Store.Conflicts);
-        var unlinked = SharedChanges.Tables(rows, call.Api.Definitions).SelectMany(static table => table.Definition.Sites).Distinct()
-            .Where(name => name != own?.Name && sites.TrueForAll(site => site.Row.Name != name)).ToList();
-        call.SetHeaders(StatusCodes.Status200OK, rows.Position.Revision);
+        var (revision, own, sites, unlinked, open, lost) = listed;
+        call.SetHeaders(StatusCodes.Status200OK, revision);
         return call.EndJsonAsync(json =>
         {
             json.WriteString("name", own?.Name);
             json.WriteString("lineage", own is null ? null : SiteIds.Text(own.Lineage));
             json.WriteString("version", Product.Version);
-            json.WriteNumber("conflicts", conflicts.Open);
-            json.WriteNumber("lost", conflicts.Lost.Values.Sum());
-            json.WriteNumber("backlogLimitMs", (long)call.Api.Sites.BacklogLimit.TotalMilliseconds);
+            json.WriteNumber("conflicts", open);
+            json.WriteNumber("lost", lost);
+            json.WriteNumber("backlogLimitMs", (long)call.Api.Options.SiteBacklog.TotalMilliseconds);
             Write(json, "unlinked", unlinked);
             json.WriteStartArray("items");
             sites.ForEach(site => Write(json, site, call.Api.Time));

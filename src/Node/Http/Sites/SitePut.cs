@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Http.Sites;
 internal static class SitePut
 {
     private const int Longest = 64 << 10;
-    private const int MostUrls = 16;
+    public const int MostUrls = 16;
 
     /// <summary>Answers the request.</summary>
     public static async ValueTask AnswerAsync(Call call)
@@ -32,7 +32,7 @@ internal static class SitePut
                 problem = Refusals.OfInput(fault);
             }
 
-            await (problem is not null ? call.RefuseAsync(problem) : Writes.AnswerAsync(call, new SiteWrite(name, urls), request!.Body));
+            await (problem is not null ? call.RefuseAsync(problem) : WritePath.RunAsync(call, new SiteWrite(name, urls), request!.Body));
         }
     }
 
@@ -81,5 +81,5 @@ internal static class SiteDelete
     /// <summary>Answers the request.</summary>
     public static ValueTask AnswerAsync(Call call) => (SitePath.Read(call, out var name) ?? call.Query.RefuseRest()) is { } problem
         ? call.RefuseAsync(problem)
-        : Writes.AnswerAsync(call, new SiteRemoval(name), body: default);
+        : WritePath.RunAsync(call, new SiteRemoval(name), body: default);
 }

@@ -1,6 +1,5 @@
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Http.Sites;
-using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Transactions;
@@ -11,7 +10,7 @@ internal static class Transact
     /// <summary>Answers the request.</summary>
     public static async ValueTask AnswerAsync(Call call)
     {
-        var problem = call.Query.RefuseRest() ?? (DeleteRange.Conditions(call.Terms) is { } header
+        var problem = call.Query.RefuseRest() ?? (call.Terms.Condition is { } header
             ? Problem.Malformed(header, $"{header} is about one row; a transaction has conditions of its own")
             : null);
         JsonRequest? request = null;
@@ -33,32 +32,19 @@ internal static class Transact
             await (problem is not null ? call.RefuseAsync(problem)
                 : TransactionQuery.IsOne(call, input!) ? TransactionRead.AnswerAsync(call, input!, request!.Body)
                 : HomeRequest.Of(call, [input!]) is { } home ? home.TransactAsync(request!.Body)
-                : Writes.AnswerAsync(call, new TransactionWrite(input!), request!.Body));
+                : WritePath.RunAsync(call, new TransactionWrite(input!), request!.Body));
         }
     }
 
     /// <summary>Answers with what a transaction did.</summary>
     /// <param name="call">The request.</param>
     /// <param name="result">What it did.</param>
-    /// <param name="rows">A view of the rows that has the result's revision.</param>
-    public static ValueTask ShowAsync(Call call, Result.Transacted result, IRowReader rows)
+    /// <param name="view">The view that it was read from; null when it went through the log.</param>
+    public static ValueTask ShowAsync(Call call, Result.Transacted result, IRowReader? view)
     {
-        var (input, outcome) = result;
-        var body = ResultWriter.Show(
-            outcome, outcome.Succeeded ? input.Then : input.Else, table => FormOf(call.Api.Definitions, rows, table, outcome.Revision));
-        call.SetHeaders(StatusCodes.Status200OK, outcome.Revision);
+        var body = TransactionResults.Show(call.Api, result, view);
+        call.SetHeaders(StatusCodes.Status200OK, result.Outcome.Revision);
         call.Response.ContentType = "application/json";
         return call.EndAsync(body);
-    }
-
-    /// <summary>
-    /// The table as it was when the transaction was done, which is as it was required to be: so a replay shows rows as the
-    /// first answer did. If that history was dropped, rows are shown as they were kept.
-    /// </summary>
-    private static RowForm FormOf(Definitions definitions, IRowReader rows, string table, long revision)
-    {
-        revision = Math.Min(revision, rows.Position.Revision);
-        var found = revision >= rows.OldestRevision ? definitions.Find(rows, table, revision) : null;
-        return new RowForm(found ?? Table.BuiltIn(table));
     }
 }

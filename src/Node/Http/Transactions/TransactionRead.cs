@@ -22,7 +22,7 @@ internal sealed class TransactionRead(TransactionInput input, ReadOnlyMemory<byt
         call.OnlyReads = true;
         // Transactions have always shown the newest rows, and no terms were asked for that.
         call.Terms.ReadNewest();
-        return Reads.AnswerAsync(call, new TransactionRead(input, body));
+        return ReadPath.RunAsync(call, new TransactionRead(input, body));
     }
 
     /// <inheritdoc/>

@@ -1,6 +1,6 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus.Rehearsals;
 using RaftCluster.Node.Diagnosis;
-using RaftCluster.Node.Http;
 using RaftCluster.Node.Http.Listening;
 
 namespace RaftCluster.Tests.Node.Consensus.Elections;
@@ -34,10 +34,10 @@ public sealed class RehearsalTests
     [Fact]
     public void The_framework_s_part_of_async_methods_is_found()
     {
-        Assert.True(AsyncParts.CompileFor(typeof(Writes)) > 10);
+        Assert.True(AsyncParts.CompileFor(typeof(WritePath)) > 10);
         var machines = ApiListener.OfRequests().ToList();
         Assert.Equal(2, machines.Count);
         Assert.All(machines, machine => Assert.True(AsyncParts.CompileForMethod(machine) > 5));
-        Assert.Equal(0, AsyncParts.CompileForMethod(typeof(Writes)));
+        Assert.Equal(0, AsyncParts.CompileForMethod(typeof(WritePath)));
     }
 }

@@ -83,7 +83,7 @@ public sealed class LeaderDefects
 
     [Fact]
     public async Task Defect_5_A_leader_that_was_deposed_unawares_confirms_nothing() =>
-        Assert.Null(await AskDeposedAsync(nodes => nodes.Proof.ProveAsync(Cancellation)));
+        Assert.Null(await AskDeposedAsync(nodes => nodes.Proof.AskAsync(Cancellation)));
 
     [Fact]
     public async Task Defect_5_In_the_library_a_leader_that_was_deposed_unawares_hands_its_commit_index_to_a_follower() =>

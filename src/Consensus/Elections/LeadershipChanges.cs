@@ -1,0 +1,223 @@
+using RaftCluster.Node.Consensus.Members;
+using RaftCluster.Node.Consensus.Raft;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Consensus.Elections;
+
+/// <summary>Changes who leads: on an operator's request, at a stop, or when this node's rows fail.</summary>
+internal sealed partial class LeadershipChanges(
+    ConsensusOptions options,
+    PersistentLog persistent,
+    PeerTable peers,
+    RaftNode raft,
+    KnownLeader known,
+    ClusterReadIndex readIndex,
+    Proposer proposer,
+    HandOver handOver,
+    Candidacy candidacy,
+    Election election,
+    ElectionTimer timer,
+    DrainMark drain,
+    TimeProvider time,
+    ILogger logger,
+    Action<int, string> stopOverRows) : IAsyncDisposable
+{
+    private readonly AsyncLock _drains = new();
+    private readonly CancellationTokenSource _disposing = new();
+    private Task _leaving = Task.CompletedTask;
+
+    /// <inheritdoc cref="ILeadership.HandOverAsync"/>
+    public async ValueTask<LeadershipResult> HandOverAsync(string? to, CancellationToken cancellation)
+    {
+        if (known.Leader?.Id != options.Self.Id)
+        {
+            return new LeadershipResult.NotLeader();
+        }
+
+        var term = persistent.LeaderTerm;
+        var result = to is null
+            ? await handOver.ToAnyAsync(cancellation).ConfigureAwait(false)
+            : await handOver.ToAsync(to, cancellation).ConfigureAwait(false);
+        switch (result)
+        {
+            case LeadershipResult.Done { Leader: { } heir } when heir.Id != options.Self.Id:
+                Log.HandedOver(logger, term, heir.Id);
+                break;
+            case LeadershipResult.Refused refused:
+                Log.NotHandedOver(logger, term, refused.Why);
+                break;
+        }
+
+        return result;
+    }
+
+    /// <inheritdoc cref="ILeadership.FailOverAsync"/>
+    public async ValueTask<LeadershipResult> FailOverAsync(CancellationToken cancellation)
+    {
+        if (await LiveLeaderAsync(cancellation).ConfigureAwait(false) is { } alive)
+        {
+            return alive.Id == options.Self.Id
+                ? new LeadershipResult.Done(alive)
+                : new LeadershipResult.Refused($"{alive.Id} leads, and proved it: it can hand over");
+        }
+
+        if (candidacy.Refusal is { } refusal)
+        {
+            return new LeadershipResult.Refused($"{options.Self.Id} {refusal}");
+        }
+
+        try
+        {
+            while (true)
+            {
+                candidacy.Call(raft.Term);
+                timer.Wake();
+                await known.Watch.WaitForChangeAsync(null, ElectionTimer.Step(options.ElectionTimeout), cancellation).ConfigureAwait(false);
+                if (known.Leader is { } leader)
+                {
+                    return leader.Id == options.Self.Id
+                        ? new LeadershipResult.Done(leader)
+                        : new LeadershipResult.Refused($"{leader.Id} leads");
+                }
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            var answers = election.Polls.LastAnswers;
+            return new LeadershipResult.Refused(
+                $"{options.Self.Id} was not elected{(answers.Length > 0 ? $": {answers}" : "")}");
+        }
+        finally
+        {
+            candidacy.EndCall();
+        }
+    }
+
+    /// <inheritdoc cref="ILeadership.DrainAsync"/>
+    public async ValueTask<LeadershipResult> DrainAsync(bool drained, CancellationToken cancellation)
+    {
+        using (await _drains.TakeAsync(cancellation).ConfigureAwait(false))
+        {
+            if (candidacy.IsDrained != drained)
+            {
+                // First, so that it isn't elected again at once; and on the disk, so that a restart in between changes nothing.
+                drain.Set(drained);
+                candidacy.IsDrained = drained;
+                Log.Drained(logger, drained ? "drained: it leaves leading to the others" : "no longer drained");
+            }
+
+            if (drained && await HandOverAsync(null, cancellation).ConfigureAwait(false) is LeadershipResult.Refused refused)
+            {
+                candidacy.IsDrained = false;
+                drain.Set(false);
+                return new LeadershipResult.Refused($"nobody can lead in place of {options.Self.Id}: {refused.Why}");
+            }
+
+            return new LeadershipResult.Done(known.Leader);
+        }
+    }
+
+    /// <inheritdoc cref="IClusterStatus.LeadsSoonAsync"/>
+    public async ValueTask<bool> LeadsSoonAsync(CancellationToken cancellation)
+    {
+        try
+        {
+            await known.WaitWhileElectedAsync(cancellation).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            return false;
+        }
+
+        return known.Leader?.Id == options.Self.Id && !proposer.IsPaused;
+    }
+
+    /// <inheritdoc cref="IConsensus.ResignAsync"/>
+    public async ValueTask ResignAsync(CancellationToken cancellation)
+    {
+        if (peers.Voters.Length > 1)
+        {
+            await HandOverAsync(null, cancellation).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Ends the process over rows that can't be used, after another node has taken over: until then these rows serve no worse than before.</summary>
+    public async Task FailAsync(StorageException failed)
+    {
+        using var expiry = new CancellationTokenSource(options.ElectionTimeout * 2, time);
+        try
+        {
+            await ResignAsync(expiry.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (expiry.IsCancellationRequested)
+        {
+            // Nobody could, in time: it ends all the same.
+        }
+
+        stopOverRows(StorageFaults.ExitCodeOf(failed.Fault), failed.Message);
+    }
+
+    /// <summary>This node was elected. If it is drained, it hands over as soon as it can.</summary>
+    public void Elected()
+    {
+        if (candidacy.IsDrained)
+        {
+            _leaving = LeaveLeadingAsync(_leaving, _disposing.Token);
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _disposing.CancelAsync().ConfigureAwait(false);
+        await _leaving.ConfigureAwait(false);
+        _disposing.Dispose();
+    }
+
+    /// <summary>Leaves leading to the others as soon as one of them can: this node is drained, and leads only since nobody else did.</summary>
+    /// <param name="before">What it did about an earlier term.</param>
+    /// <param name="token">Ends it.</param>
+    private async Task LeaveLeadingAsync(Task before, CancellationToken token)
+    {
+        await before.ConfigureAwait(false);
+        try
+        {
+            while (candidacy.IsDrained && raft.IsLeading)
+            {
+                await known.WaitWhileElectedAsync(token).ConfigureAwait(false);
+                if (await HandOverAsync(null, token).ConfigureAwait(false) is not LeadershipResult.Done)
+                {
+                    await known.Watch.WaitForChangeAsync(known.Leader, options.ElectionTimeout, token).ConfigureAwait(false);
+                }
+            }
+        }
+        catch (OperationCanceledException) when (token.IsCancellationRequested)
+        {
+            // The node stops, or leads no more.
+        }
+    }
+
+    /// <summary>The leader, when it proves that it leads within an election timeout; null when nobody does.</summary>
+    private async ValueTask<Member?> LiveLeaderAsync(CancellationToken cancellation)
+    {
+        if (known.Leader is not { } leader)
+        {
+            return null;
+        }
+
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        limit.CancelAfter(options.ElectionTimeout);
+        return await readIndex.ConfirmLeadershipAsync(limit.Token).ConfigureAwait(false) is not null ? known.Leader ?? leader : null;
+    }
+
+    private static partial class Log
+    {
+        [LoggerMessage(1002, LogLevel.Information, "handed over the leadership of term {Term} to {Heir}")]
+        public static partial void HandedOver(ILogger logger, long term, string heir);
+
+        [LoggerMessage(1004, LogLevel.Warning, "the leadership of term {Term} was not handed over: {Reason}")]
+        public static partial void NotHandedOver(ILogger logger, long term, string reason);
+
+        [LoggerMessage(1005, LogLevel.Information, "this node is {State}")]
+        public static partial void Drained(ILogger logger, string state);
+    }
+}

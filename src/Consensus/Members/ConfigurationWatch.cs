@@ -1,0 +1,69 @@
+using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Raft;
+using RaftCluster.Node.Consensus.Snapshots;
+
+namespace RaftCluster.Node.Consensus.Members;
+
+/// <summary>Follows the configurations in the log: tells the library whom to count, and notices when this node is removed.</summary>
+internal sealed class ConfigurationWatch(
+    ConsensusOptions options,
+    IRaftLog log,
+    ConfigurationStore configurations,
+    CallerMembership callers,
+    RaftNode raft,
+    Rebuild rebuild,
+    Action<int, string> stopOverRows)
+{
+    private readonly TaskCompletionSource<string> _removed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private ClusterConfiguration? _adopted;
+
+    /// <summary>Completes when this node is certain that it is a member no more, with the reason.</summary>
+    public Task<string> Removed => _removed.Task;
+
+    /// <summary>Sees that the members are those of the log's newest configuration.</summary>
+    public Task AdoptNewestAsync()
+    {
+        // Asked after each request of a leader, and nearly always so already.
+        var newest = configurations.Newest(log).Configuration;
+        return ReferenceEquals(Volatile.Read(ref _adopted), newest) ? Task.CompletedTask : AdoptAsync(newest);
+    }
+
+    public async Task AdoptAsync(ClusterConfiguration? configuration)
+    {
+        configuration ??= configurations.Newest(log).Configuration;
+        Volatile.Write(ref _adopted, null);
+        if (configuration.StateVersion > options.StateVersion)
+        {
+            stopOverRows(ExitCode.DataFolder, ConsensusNode.TooNew(options.Self.Id, configuration.StateVersion, options.StateVersion));
+            throw new OperationCanceledException("this node is stopping");
+        }
+
+        try
+        {
+            await raft.AdoptAsync(configuration, () => rebuild.IsOver).ConfigureAwait(false);
+            Volatile.Write(ref _adopted, configuration);
+        }
+        catch (ObjectDisposedException)
+        {
+            throw new OperationCanceledException("this node is stopping");
+        }
+    }
+
+    /// <summary>Another node says that this one is a member no more.</summary>
+    public void ToldRemoved(long index, string message)
+    {
+        if (index >= callers.Newest)
+        {
+            _removed.TrySetResult(message);
+        }
+    }
+
+    /// <summary>Whether this node is a member no more by what is committed here.</summary>
+    public void LookForRemoval()
+    {
+        if (!_removed.Task.IsCompleted && callers.Committed is var committed && committed.Configuration.Find(options.Self.Id) is null)
+        {
+            _removed.TrySetResult(ConsensusNode.RemovalOf(options.Self.Id, committed));
+        }
+    }
+}

@@ -1,0 +1,56 @@
+using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.Node.Consensus.Transport;
+
+namespace RaftCluster.Node.Consensus.Members;
+
+/// <summary>The holders of the copies of leaderless tables: the voters, as the log names them.</summary>
+internal sealed class VoterCopies(
+    ConsensusOptions options,
+    CallerMembership callers,
+    PeerTable peers,
+    Rebuild rebuild,
+    MembershipChanges membership) : ICopyHolders
+{
+    private ICopyDuties? _copyDuties;
+    private KnownHolders? _holders;
+
+    /// <inheritdoc/>
+    public CopyHolders Holders
+    {
+        get
+        {
+            var committed = callers.Committed;
+            var kept = _holders;
+            if (kept is null || !ReferenceEquals(kept.Of, committed))
+            {
+                string[] nodes = [.. committed.Configuration.Members.Where(member => member.IsVoter).Select(member => member.Member.Id)];
+                kept = new KnownHolders(committed, new CopyHolders(committed.Index, [.. nodes], Array.IndexOf(nodes, options.Self.Id))
+                {
+                    Learners = [.. committed.Configuration.Members.Where(member => !member.IsVoter).Select(member => member.Member.Id)],
+                });
+                _holders = kept;
+            }
+
+            return kept.Holders;
+        }
+    }
+
+    /// <inheritdoc/>
+    public ICopyDuties? CopyDuties
+    {
+        set => Volatile.Write(ref _copyDuties, membership.Copies = value);
+    }
+
+    /// <inheritdoc/>
+    public long LostUpTo => rebuild.LostUpTo;
+
+    /// <inheritdoc/>
+    public ICopyLink? LinkTo(string id) => peers.Find(id)?.Link;
+
+    public ValueTask<byte[]> AnswerCopyAsync(PeerChannel channel, ReadOnlyMemory<byte> body, CancellationToken token) =>
+        Volatile.Read(ref _copyDuties) is { } duties
+            ? duties.AnswerAsync(channel, body, token)
+            : throw new InvalidDataException("this node does not serve its copies of leaderless tables yet");
+
+    private sealed record KnownHolders(ConfigurationAt Of, CopyHolders Holders);
+}

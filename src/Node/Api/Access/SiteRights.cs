@@ -1,0 +1,34 @@
+using RaftCluster.Node.Sites;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>
+/// A token of the role <c>site</c> has the name of the site that shows it. It opens that site's changes, and the rows that the site sends to their
+/// home. Each method gives the rights that it has in one request; null when it has none.
+/// </summary>
+internal static class SiteRights
+{
+    /// <summary>The changes for a site hold only the tables that are shared with it.</summary>
+    public static Caller? OfChanges(Caller site, string name) => name == site.Name ? site with { Right = Right.Admin } : null;
+
+    /// <summary>The token counts as one that is limited to the tables that are shared with the site.</summary>
+    public static Caller? OfTransactions(RequestContext request, Caller site)
+    {
+        using var rows = request.Node.Store.Read();
+        var shared = SharedChanges.Tables(rows, request.Node.Definitions).Where(table => table.Definition.Sites.Contains(site.Name)).ToList();
+        // No limit at all would open everything.
+        return shared.Count > 0 && SiteRow.Read(rows, site.Name) is not null
+            ? site with { Right = Right.Write, On = [.. shared.Select(static table => new Scope(table.Name, ""))] }
+            : null;
+    }
+
+    /// <summary>The token counts as one that is limited to the table, if that is shared with the site.</summary>
+    public static Caller? OfRows(RequestContext request, Caller site, string table)
+    {
+        using var rows = request.Node.Store.Read();
+        return request.Node.Definitions.Find(rows, table, rows.Position.Revision)?.Definition.Sites.Contains(site.Name) == true
+            && SiteRow.Read(rows, site.Name) is not null
+                ? site with { Right = Right.Write, On = [new Scope(table, "")] }
+                : null;
+    }
+}

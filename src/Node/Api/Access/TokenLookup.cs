@@ -1,0 +1,28 @@
+using System.Text;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>Reads what a token may do.</summary>
+internal sealed class TokenLookup(string name) : Lookup
+{
+    /// <inheritdoc/>
+    protected override Result Find(RequestContext request, IRowReader view, long revision) =>
+        view.Get(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), revision) is { } row
+            ? new Result.TokenFound(revision, NamedToken.Of(row))
+            : new Result.Refused(TokenRevocation.Absent(name) with { Revision = revision });
+}
+
+/// <summary>Lists all tokens.</summary>
+internal sealed class TokenListing : Lookup
+{
+    /// <inheritdoc/>
+    protected override Result Find(RequestContext request, IRowReader view, long revision) =>
+        new Result.TokensListed(revision, [.. view.Range(SystemTables.Tokens, KeyRange.All, revision).Select(NamedToken.Of)]);
+}
+
+/// <summary>A token with its name, and the revision that made it.</summary>
+internal sealed record NamedToken(string Name, TokenRow Token, long Revision)
+{
+    public static NamedToken Of(Row row) => new(Encoding.UTF8.GetString(row.Key.Span), TokenRow.Read(row.Value), row.Revision);
+}

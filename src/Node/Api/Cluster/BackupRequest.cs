@@ -1,0 +1,109 @@
+using RaftCluster.Node.Backups;
+using RaftCluster.Node.Consistency;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>Makes a backup of this node's rows for a caller.</summary>
+internal static class BackupRequest
+{
+    private const string Since = "since";
+
+    /// <summary>Answers with the changes since a revision, or with a full backup for null.</summary>
+    public static async ValueTask RunAsync(RequestContext request, long? since)
+    {
+        if (await OpenAsync(request) is { } stale)
+        {
+            await request.RefuseAsync(stale);
+            return;
+        }
+
+        if (!request.Node.Backups.TryEnter())
+        {
+            await request.RefuseAsync(new Problem(
+                ProblemCode.Overloaded, $"{BackupSource.AtATime} backups of this node are being made already")
+            { Retryable = true });
+            return;
+        }
+
+        try
+        {
+            await PrepareAsync(request, since);
+        }
+        finally
+        {
+            request.Node.Backups.Leave();
+        }
+    }
+
+    private static async ValueTask PrepareAsync(RequestContext request, long? since)
+    {
+        Problem? problem;
+        PreparedBackup? backup;
+        try
+        {
+            var isLocal = request.Terms.Consistency == ReadConsistency.Local;
+            (problem, backup) = since is { } revision
+                ? Increment(request, revision, await request.Node.Backups.CopiesAsync(request.Aborted, isLocal))
+                : (null, await request.Node.Backups.PrepareFullAsync(request.Aborted, isLocal));
+        }
+        catch (Exception unable) when (unable is IOException or StorageException { Fault: StorageFault.DiskFull })
+        {
+            await request.RefuseAsync(new Problem(ProblemCode.BackupFailed, unable.Message) { Retryable = true });
+            return;
+        }
+
+        if (backup is null)
+        {
+            await request.RefuseAsync(problem!);
+            return;
+        }
+
+        using (backup)
+        {
+            await request.AnswerAsync(new Result.BackupReady(backup));
+        }
+    }
+
+    private static (Problem? Problem, PreparedBackup? Backup) Increment(RequestContext request, long since, CopiesFile? copies)
+    {
+        var backup = request.Node.Backups.PrepareIncrement(since, copies, out var refusal);
+        return refusal switch
+        {
+            null => (null, backup),
+            { Oldest: { } oldest } => (
+                new Problem(
+                    ProblemCode.Compacted,
+                    $"revision {since} was compacted, so what happened since is not known; the oldest revision that an increment can "
+                        + $"go on is {oldest}: take a full backup",
+                    Since)
+                { OldestRevision = oldest },
+                null),
+            _ => (Problem.Malformed(Since, $"since: revision {since} has not happened yet; this node stands at {refusal.Revision}"), null),
+        };
+    }
+
+    private static async ValueTask<Problem?> OpenAsync(RequestContext request)
+    {
+        var (node, terms) = (request.Node, request.Terms);
+        if (node.Consensus.Leadership.IsRebuilding)
+        {
+            return new Problem(ProblemCode.NotCaughtUp, "this node is being rebuilt from the others: it has no whole copy yet")
+            {
+                Retryable = true,
+            };
+        }
+
+        using var deadline = Deadline.Start(terms.Wait, node.Time);
+        return await node.Gate.OpenAsync(terms.ReadTerms, deadline.Token) switch
+        {
+            Passage.Open => null,
+            Passage.NoLeader => new Problem(
+                ProblemCode.NoLeader,
+                "no leader could be confirmed in time, so nobody knows whether this copy has all that was acknowledged; "
+                    + "with Raft-Consistency: local it is backed up as it is")
+            { Retryable = true },
+            _ => new Problem(ProblemCode.NotCaughtUp, "this copy did not become as fresh as asked in time") { Retryable = true },
+        };
+    }
+}

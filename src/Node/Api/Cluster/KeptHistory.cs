@@ -1,0 +1,22 @@
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>The history that a node has.</summary>
+internal readonly record struct KeptHistory(long Oldest, long Newest, DateTimeOffset? OldestAt)
+{
+    public static KeptHistory Of(NodeServices node)
+    {
+        using var rows = node.Store.Read();
+        using var walk = rows.Changes(new ChangePlace(rows.OldestRevision, 0));
+        return new(
+            rows.OldestRevision, rows.Position.Revision, walk.NextTransaction() ? DateTimeOffset.UnixEpoch.AddTicks(walk.Time * TimeSpan.TicksPerMicrosecond) : null);
+    }
+
+    /// <summary>The oldest revision alone, which takes no read of the change log.</summary>
+    public static long OldestRevision(NodeServices node)
+    {
+        using var view = node.Store.Read();
+        return view.OldestRevision;
+    }
+}

@@ -1,0 +1,89 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Elections;
+using RaftCluster.Node.Routing;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>An operator's requests about who leads. The body of each is for the node that it must go on to.</summary>
+internal static class LeadershipRequests
+{
+    private static readonly TimeSpan _between = TimeSpan.FromMilliseconds(50);
+
+    /// <summary>Has the leader hand over to a node; null stands for the best one.</summary>
+    public static async ValueTask TransferAsync(RequestContext request, string? to, byte[] body)
+    {
+        var result = to is not null && ClusterRequests.MemberOf(request.Node, to) is null ? NoMember(to) : (Result?)null;
+        using var deadline = request.StartDeadline();
+        try
+        {
+            // Asked again of whoever leads by then: it changes nothing when it was done meanwhile.
+            while (result is null)
+            {
+                result = await TryTransferAsync(request, to, body, deadline);
+            }
+        }
+        catch (OperationCanceledException) when (deadline.IsOver)
+        {
+            result = new Result.Refused(new Problem(ProblemCode.NoLeader, "no leader answered in time") { Retryable = true });
+        }
+
+        await request.AnswerAsync(result);
+    }
+
+    /// <summary>Has a node stand for election; null stands for this one.</summary>
+    public static ValueTask FailOverAsync(RequestContext request, string? id, byte[] body) => RunOnAsync(
+        request, id, body, static async (node, cancellation) => ResultOf(node, await node.Consensus.FailOverAsync(cancellation)));
+
+    /// <summary>Drains a node, or ends that; null stands for this one.</summary>
+    public static ValueTask DrainAsync(RequestContext request, string? id, bool drained, byte[] body) => RunOnAsync(request, id, body, async (node, cancellation) =>
+    {
+        var result = ResultOf(node, await node.Consensus.DrainAsync(drained, cancellation));
+        return result is Result.Led led ? led with { IsDrained = node.Consensus.Status.IsDrained } : result;
+    });
+
+    private static async ValueTask<Result?> TryTransferAsync(RequestContext request, string? to, byte[] body, Deadline deadline)
+    {
+        var node = request.Node;
+        if (request.Terms.IsForwarded && node.Consensus.Leadership.Role != Role.Leader)
+        {
+            return new Result.NotLeader();
+        }
+
+        var leader = await node.Consensus.WaitForLeaderAsync(deadline.Token);
+        if (leader.Id == to)
+        {
+            return ResultOf(node, new LeadershipResult.Done(leader));
+        }
+
+        if (leader.Id != node.Options.Node)
+        {
+            if (await request.ForwardAsync(leader, body, deadline) == Forwarded.Answered)
+            {
+                return new Result.AnsweredElsewhere();
+            }
+        }
+        else if (await node.Consensus.HandOverAsync(to, deadline.Token) is var result and not LeadershipResult.NotLeader)
+        {
+            return ResultOf(node, result);
+        }
+
+        await node.Consensus.WaitForChangeAsync(leader, _between, deadline.Token);
+        return null;
+    }
+
+    private static async ValueTask RunOnAsync(RequestContext request, string? id, byte[] body, Func<NodeServices, CancellationToken, ValueTask<Result>> act)
+    {
+        var self = request.Node.Options.Node;
+        using var deadline = request.StartDeadline();
+        await request.AnswerAsync(ClusterRequests.MemberOf(request.Node, id ?? self) is not { } member ? NoMember(id ?? self)
+            : member.Id == self ? await act(request.Node, deadline.Token)
+            : !request.Terms.IsForwarded && await request.ForwardAsync(member, body, deadline) == Forwarded.Answered ? new Result.AnsweredElsewhere()
+            : new Result.Refused(ClusterRequests.NotChanged($"{member.Id} did not answer") with { Outcome = ProblemOutcome.Unknown, Retryable = true }));
+    }
+
+    private static Result ResultOf(NodeServices node, LeadershipResult result) => result is LeadershipResult.Done done
+        ? new Result.Led(done.Leader, node.Consensus.Leadership.Term)
+        : new Result.Refused(ClusterRequests.ProblemOf(node, result));
+
+    private static Result.Refused NoMember(string id) => new(ClusterRequests.NotChanged($"{id} is no member of this cluster"));
+}

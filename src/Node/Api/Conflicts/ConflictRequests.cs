@@ -1,0 +1,53 @@
+using RaftCluster.Node.Sites;
+using RaftCluster.Node.Tables;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>Reads the conflicts of shared tables and of those without a leader, as this node has them.</summary>
+internal static class ConflictRequests
+{
+    /// <summary>A page ends behind the row with which its values have so many bytes.</summary>
+    public const long MostBytes = 4 << 20;
+
+    /// <summary>Answers with a page of a table's conflicts, from a key on.</summary>
+    public static async ValueTask ListAsync(RequestContext request, string name, byte[]? start, int limit)
+    {
+        if (Find(request, name, out var table) is { } problem)
+        {
+            await request.RefuseAsync(problem);
+            return;
+        }
+
+        // One row more than asked for says where the next page begins.
+        var found = table!.Definition.Leaderless is null
+            ? SharedConflicts.Read(request, table, start, limit + 1)
+            : await CopiedVersions.ListAsync(request, table, start, limit + 1);
+        var (count, bytes) = (0, 0L);
+        while (count < Math.Min(found.Count, limit) && bytes < MostBytes)
+        {
+            bytes += found[count++].Length;
+        }
+
+        await request.AnswerAsync(new Result.ConflictsListed(table, [.. found.Take(count)], count < found.Count ? found[count].Key : null));
+    }
+
+    /// <summary>Answers with the versions of a row of a shared table.</summary>
+    public static async ValueTask ReadSharedAsync(RequestContext request, Table table, byte[] key)
+    {
+        using var rows = request.Node.Store.Read();
+        var (found, revision) = (SharedConflicts.Read(rows, table, key, SiteNames.Read(rows, table)), rows.Position.Revision);
+        await (found.Versions.Count > 0
+            ? request.AnswerAsync(new Result.VersionsFound(table, found, rows.Get(table.Name, key, revision)?.Revision))
+            : request.RefuseAsync(new Problem(ProblemCode.Absent, "there is no row of this key") { Revision = revision }));
+    }
+
+    private static Problem? Find(RequestContext request, string name, out Table? table)
+    {
+        using var rows = request.Node.Store.Read();
+        table = request.Node.Definitions.Find(rows, name, rows.Position.Revision);
+        return table is null ? TableChecks.Absent(name)
+            : table.Definition is { Leaderless: null, Sites.IsEmpty: true } && !request.Node.Store.Conflicts.Lost.ContainsKey(name) ? Problem.Malformed(
+                "table", $"{name} has no conflicts, since its leader orders all writes: only shared tables and those without a leader have them")
+            : null;
+    }
+}

@@ -1,0 +1,38 @@
+using System.Globalization;
+using RaftCluster.Node.Leaderless;
+using RaftCluster.Node.Sites;
+using RaftCluster.Node.Tables;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>The versions of rows of tables without a leader, as answers about conflicts show them.</summary>
+internal static class CopiedVersions
+{
+    /// <summary>The rows of a table whose conflicts are open, as this node's copy has them.</summary>
+    /// <param name="request">The request.</param>
+    /// <param name="table">The table.</param>
+    /// <param name="start">The first key; null for the first of all.</param>
+    /// <param name="most">The most rows.</param>
+    public static async ValueTask<IReadOnlyList<ShownConflict>> ListAsync(RequestContext request, Table table, byte[]? start, int most)
+    {
+        var site = SiteOf(request);
+        var found = await request.Node.Leaderless!.Survey.FindConflictsAsync(table, start, most, ConflictRequests.MostBytes, request.Aborted);
+        return [.. found.Select(row => Show(row.Key, row.Context, row.Versions, site))];
+    }
+
+    /// <summary>The versions of a row that was read.</summary>
+    public static ShownConflict Show(RequestContext request, byte[] key, RowOutcome.Found found) => Show(key, found.Context, found.Versions, SiteOf(request));
+
+    private static ShownConflict Show(byte[] key, string context, IReadOnlyList<ShownRow> versions, string? site)
+    {
+        var state = versions.Count > 1 ? VersionState.Open : VersionState.Current;
+        return new ShownConflict(key, context, [.. versions.Select(version => new ShownVersion(
+            string.Create(CultureInfo.InvariantCulture, $"{version.Origin:x16}-{version.Revision}"), site, version.Revision, version.Value, state))]);
+    }
+
+    private static string? SiteOf(RequestContext request)
+    {
+        using var rows = request.Node.Store.Read();
+        return SiteRow.ReadAll(rows).Own?.Name;
+    }
+}

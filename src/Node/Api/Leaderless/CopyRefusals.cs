@@ -1,0 +1,62 @@
+using RaftCluster.Node.Leaderless;
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Copies;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>What a request for a row of a table without a leader is refused with.</summary>
+internal static class CopyRefusals
+{
+    /// <summary>The problem that an outcome is.</summary>
+    public static Problem Of(RowOutcome outcome) => outcome switch
+    {
+        RowOutcome.Absent => new Problem(ProblemCode.Absent, "there is no row of this key"),
+        RowOutcome.TooFewCopies few => new Problem(
+            ProblemCode.TooFewCopies,
+            $"{few.Answered} of {few.Of} copies answer and are complete, and {few.Needed} are needed; nothing was done. "
+            + "Smaller numbers, w=1 and r=1, go on with what is there, and promise less")
+        { Retryable = true },
+        RowOutcome.Unconfirmed late => new Problem(
+            ProblemCode.CopiesTimeout,
+            $"the write is on {late.Having} of {late.Of} disks, and {late.Needed} were asked for: it may reach the others later, or never. "
+            + "Read the row before you write it again: that would be a new write")
+        { Outcome = ProblemOutcome.Unknown },
+        RowOutcome.ConflictOpen open => new Problem(
+            ProblemCode.ConflictOpen,
+            $"the row has {open.Open} versions whose writers did not know of each other; nothing was done. "
+            + "GET it with conflicts=true, and send the context back as Raft-Resolve"),
+        RowOutcome.TooManyVersions many => new Problem(
+            ProblemCode.TooManyVersions,
+            $"the row has {many.Most} versions side by side, and may have no more; nothing was done. "
+            + "GET it with conflicts=true, and send the context back as Raft-Resolve"),
+        RowOutcome.WrongContext => Problem.Malformed(
+            HeaderNames.Resolve, "Raft-Resolve holds no context of this row: send back what the answer to its GET held; nothing was done"),
+        RowOutcome.BeyondCopies beyond => Problem.Malformed(
+            beyond.Term, $"{beyond.Term} asks for more copies than there are: the cluster has {beyond.Of} voters; nothing was done"),
+        RowOutcome.OtherCopies other => Problem.Malformed(
+            "n", $"n is {other.Of}: every voter has a copy, where later requests look for it. Choose with w and r how many a request waits for; nothing was done"),
+        RowOutcome.TooLarge => new Problem(
+            ProblemCode.TooLarge,
+            $"all versions of a row together may have {CopyRecord.MostBytes} bytes, and a merged row {CopyRecord.MostColumns} columns with names of "
+            + $"{CopyRecord.LongestName} characters; nothing was done. Resolve the row's conflict, or spread it over more rows",
+            "body"),
+        RowOutcome.DiskLow => new Problem(
+            ProblemCode.DiskFull, "this node's disk is below its reserve (--disk-reserve); nothing was done. Ask another node, give the disk more room, or delete rows")
+        { Retryable = true },
+        _ => throw new InvariantException($"no answer for {outcome}"),
+    };
+
+    /// <summary>What a request for an earlier revision is refused with.</summary>
+    public static Problem NoHistory() =>
+        Problem.Malformed("rev", "rev is of tables with a leader: this one has no history, and keeps the newest version alone; leave rev out, or use a table with a leader");
+
+    /// <summary>Refuses a patch.</summary>
+    public static Problem NoPatch(Table table) => Problem.Malformed(
+        "method", $"PATCH needs a table with a leader: in {table.Name} two patches at once could undo each other; GET the row and PUT it whole");
+
+    /// <summary>Refuses the delete of a range.</summary>
+    public static Problem NoRangeDelete(Table table) => Problem.Malformed(
+        "method",
+        $"a range is removed at one moment, which needs a table with a leader; in {table.Name} remove the rows one by one, or drop the table and make it anew");
+}

@@ -1,0 +1,73 @@
+using RaftCluster.Node.Leaderless;
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>Goes through a range of a table without a leader, by the pages in which the copies give it.</summary>
+internal sealed class CopyScan(RequestContext request, Table table, RangeQuery query, RowTerms terms, RowFilter? filter)
+{
+    private readonly RowShape _shape = new(table.Definition);
+    private RowPage? _page;
+    private byte[]? _last;
+
+    /// <summary>How many rows were taken so far.</summary>
+    public long Count { get; private set; }
+
+    /// <summary>The token with which the caller goes on behind its limit; null while no row is left over.</summary>
+    public string? Next { get; private set; }
+
+    /// <summary>Answers with a scan that has its first page.</summary>
+    public static async ValueTask RunAsync(RequestContext request, Table table, RangeQuery query, RowTerms terms)
+    {
+        RowFilter? filter = null;
+        var problem = (query.Revision is null ? null : CopyRefusals.NoHistory())
+            ?? (request.Terms.Condition is { } header ? Problem.Malformed(header, $"{header} is about one row; a range has no entity tag") : null)
+            ?? Bind(query, table, out filter);
+        var scan = new CopyScan(request, table, query, terms, filter);
+        problem ??= await scan.FetchAsync();
+        await (problem is not null ? request.RefuseAsync(problem) : request.AnswerAsync(new Result.CopyRange(table, query, scan)));
+    }
+
+    /// <summary>Asks the copies for the next page.</summary>
+    /// <returns>Why there is none; null when there is.</returns>
+    public async ValueTask<Problem?> FetchAsync()
+    {
+        using var deadline = request.StartDeadline();
+        (_page, var refusal) = await request.Node.Leaderless!.Pages.ReadAsync(table, _page?.Rest ?? query.Rest, query.Descending, terms, deadline.Token);
+        return refusal is null ? null : CopyRefusals.Of(refusal);
+    }
+
+    /// <summary>Counts the rows of the page that are meant, and writes them if there is an output.</summary>
+    /// <returns>Whether another page must be fetched.</returns>
+    public bool Take(RangeWriter? output, long revision)
+    {
+        foreach (var (key, row) in _page!.Rows)
+        {
+            if (filter is not null && !filter.Accepts(_shape.Apply(row.Value)))
+            {
+                continue;
+            }
+
+            if (Count == query.Limit)
+            {
+                Next = new PageToken(revision, query.Hash, _last).ToString();
+                return false;
+            }
+
+            Count++;
+            _last = key;
+            output?.Write(new Row(key, row.Value, SystemTables.ContentType, row.Revision, row.Created, row.Version));
+        }
+
+        return _page.Rest is not null;
+    }
+
+    private static Problem? Bind(RangeQuery query, Table table, out RowFilter? filter)
+    {
+        filter = null;
+        return query.Filters.IsEmpty ? null
+            : RowFilter.Bind(query.Filters, table.Definition, out filter) is { } fault ? Problem.Malformed("where", $"where: {fault.Place} {fault.Detail}")
+            : null;
+    }
+}

@@ -1,0 +1,70 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consistency;
+using RaftCluster.Node.Leaderless;
+using RaftCluster.Node.Tables;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>What a request asks of the copies of a table without a leader.</summary>
+/// <param name="first">The first header or parameter that does, as it was stated.</param>
+internal sealed class CopyTerms(string first)
+{
+    /// <summary>How many disks must have a write; null when it does not say.</summary>
+    public int? W { get; set; }
+
+    /// <summary>How many copies must answer a read; null when it does not say.</summary>
+    public int? R { get; set; }
+
+    /// <summary>Whether fewer are enough when the others are out of reach; null when it does not say.</summary>
+    public bool? Sloppy { get; set; }
+
+    /// <summary>The first header or parameter that asks for something, as it was stated.</summary>
+    public string First => first;
+
+    /// <summary>The context of the versions that a write replaces; null when it does not say.</summary>
+    public string? Resolve { get; set; }
+
+    /// <summary>Reads the terms of a read.</summary>
+    /// <returns>What is wrong with them; null when nothing is.</returns>
+    public static Problem? OfRead(RequestContext request, Table table, int? n, out RowTerms asked)
+    {
+        var (terms, copies) = (request.Terms, request.Terms.Copies);
+        // A request that asks for freshness by name gets it, whatever the table says.
+        var isStrict = copies?.R is null && terms.StatesConsistency && terms.Consistency == ReadConsistency.Linearizable;
+        asked = new RowTerms(
+            R: copies?.R ?? (isStrict ? AtLeastMajority(request, table.Definition.Leaderless!.R) : terms.Consistency == ReadConsistency.Local ? 1 : null),
+            Sloppy: copies?.Sloppy ?? (isStrict ? false : null),
+            N: n);
+        return terms.IfMatch is not null ? NoCondition(HeaderNames.IfMatch)
+            : copies?.W is not null ? Problem.Malformed("w", "w is how many disks must have a write; of a read it is r")
+            : copies?.Resolve is not null ? Problem.Malformed(HeaderNames.Resolve, "Raft-Resolve goes with a write, which replaces what its context shows")
+            : null;
+    }
+
+    /// <summary>Reads the terms of a write.</summary>
+    /// <returns>What is wrong with them; null when nothing is.</returns>
+    public static Problem? OfWrite(RequestContext request, Table table, int? n, out RowTerms asked)
+    {
+        var (terms, copies) = (request.Terms, request.Terms.Copies);
+        var isStrict = copies?.W is null && terms.StatesDurability;
+        asked = new RowTerms(
+            W: !isStrict ? copies?.W : terms.Durability == Durability.All ? RowTerms.All : AtLeastMajority(request, table.Definition.Leaderless!.W),
+            Sloppy: copies?.Sloppy ?? (isStrict ? false : null),
+            N: n);
+        return terms.Condition is { } header ? NoCondition(header)
+            : !terms.Fences.IsEmpty ? Problem.Malformed(
+                HeaderNames.Fence, "Raft-Fence is of tables with a leader: without one, nobody can tell whether a lock is still held; nothing was done")
+            : terms.Durability == Durability.Leader ? Problem.Malformed(
+                HeaderNames.Durability, "this table has no leader: w=1 answers when one disk has the write; nothing was done")
+            : copies?.R is not null ? Problem.Malformed("r", "r is how many copies must answer a read; of a write it is w")
+            : null;
+    }
+
+    /// <summary>A majority, unless the table's own number is more.</summary>
+    private static int? AtLeastMajority(RequestContext request, int? own) => own <= request.Node.Leaderless!.Copies / 2 ? RowTerms.Majority : null;
+
+    private static Problem NoCondition(string header) => Problem.Malformed(
+        header,
+        $"{header} can't hold in a table without a leader, where two writes may happen at once: use a table with a leader for it, "
+        + "or \"conflicts\":\"record\" and Raft-Resolve; nothing was done");
+}

@@ -1,0 +1,53 @@
+using RaftCluster.Node.Leases;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Leases;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>Requests about the time of a lease, which the leader alone counts.</summary>
+internal static class LeaseRequests
+{
+    /// <summary>The most rows that are listed.</summary>
+    public const int MostRows = 1000;
+
+    /// <summary>Gives a lease a full term from before the request reached the leader.</summary>
+    public static ValueTask KeepAliveAsync(RequestContext request, long id) =>
+        LeaderPath.RunAsync(request, async (request, cancellation) => Kept(request, id, await request.Node.Leases.KeepAliveAsync(id, cancellation)));
+
+    /// <summary>Reads a lease, its remaining time and its rows.</summary>
+    public static ValueTask ReadAsync(RequestContext request, long id) =>
+        LeaderPath.RunAsync(request, async (request, cancellation) => Found(request, id, await request.Node.Leases.LookAsync(id, cancellation)));
+
+    private static Result? Kept(RequestContext request, long id, LeaseAnswer answer)
+    {
+        request.IsFresh = answer is not LeaseAnswer.NotLeader;
+        return answer switch
+        {
+            LeaseAnswer.NotLeader => null,
+            LeaseAnswer.Alive alive => new Result.LeaseKept(id, alive.Term, alive.Remaining),
+            LeaseAnswer.Ending => new Result.Refused(LeaseChecks.Absent(id, "its time was over, and its end is under way")),
+            _ => new Result.Refused(LeaseChecks.Absent(id)),
+        };
+    }
+
+    private static Result? Found(RequestContext request, long id, LeaseAnswer answer)
+    {
+        if (answer is LeaseAnswer.NotLeader)
+        {
+            return null;
+        }
+
+        request.IsFresh = true;
+        using var view = request.Node.Store.Read();
+        var (position, key) = (view.Position, LeaseRecord.KeyOf(id));
+        // A lease whose end is only proposed is still there.
+        if (answer is LeaseAnswer.Absent || view.Get(SystemTables.Leases, key, position.Revision) is not { } row)
+        {
+            return new Result.Refused(LeaseChecks.Absent(id) with { Revision = position.Revision });
+        }
+
+        var rows = view.RowsOfLease(id).Take(MostRows + 1).ToList();
+        var remaining = (answer as LeaseAnswer.Alive)?.Remaining ?? TimeSpan.Zero;
+        return new Result.LeaseFound(position.Revision, id, LeaseRecord.Read(row.Value.Span), remaining, [.. rows.Take(MostRows)], rows.Count > MostRows);
+    }
+}

@@ -1,0 +1,63 @@
+using System.Collections.Immutable;
+using System.Text;
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>Checks and runs a request for a lock.</summary>
+internal static class LockRequests
+{
+    public const int MostGuards = 16;
+
+    /// <summary>Takes a lock, or waits for it.</summary>
+    public static async ValueTask AcquireAsync(RequestContext request, Operation.AcquireLock acquire, TimeSpan wait)
+    {
+        request.IsRepeatable = true;
+        using var write = new LockAcquisition(request, acquire, wait);
+        do
+        {
+            write.BeginTry();
+            await WritePath.RunAsync(request, write, body: default);
+        }
+        while (write.GoesOn);
+    }
+
+    /// <summary>Makes the guards of a lock from prefixes in a table; null stands for <c>kv</c>.</summary>
+    public static Problem? BindGuards(NodeServices node, string name, IReadOnlyList<string> prefixes, string? table, out ImmutableArray<Guard> guards)
+    {
+        guards = [.. prefixes.Select(prefix => new Guard(table ?? TableNames.KeyValue, prefix)).Distinct()];
+        if (table is not null && prefixes.Count == 0)
+        {
+            return Problem.Malformed("guard-table", "guard-table needs guard: what the keys of that table begin with");
+        }
+
+        if (table is not null && table != TableNames.KeyValue && !TableNames.IsValid(table))
+        {
+            return Problem.Malformed("guard-table", $"guard-table is no table of users: {TableNames.Form}");
+        }
+
+        if (table is not null && RequestRouter.Leaderless(node, table) is not null)
+        {
+            return TableChecks.NeedsLeader(table, "guard-table");
+        }
+
+        if (prefixes.Count > MostGuards)
+        {
+            return Problem.Malformed("guard", $"guard is stated more than {MostGuards} times");
+        }
+
+        if (prefixes.FirstOrDefault(prefix => prefix.EndsWith('*')) is { } starred && !IsGuarded(node, name, table ?? TableNames.KeyValue, starred))
+        {
+            return Problem.Malformed("guard", $"guard '{starred}' ends in *, which would stand for itself: '{starred.TrimEnd('*')}' guards every key that begins so");
+        }
+
+        return prefixes.Any(prefix => Encoding.UTF8.GetByteCount(prefix) > FieldLimits.MaximumKeyLength)
+            ? Problem.Malformed("guard", $"guard has at most {FieldLimits.MaximumKeyLength} bytes, as a key has")
+            : null;
+    }
+
+    /// <summary>Whether the lock has this guard already: whoever took it so before may take it again.</summary>
+    private static bool IsGuarded(NodeServices node, string name, string table, string prefix) =>
+        name.Length > 0 && node.LockQueue.Look(name).Row?.Guards.Contains(new Guard(table, prefix)) is true;
+}

@@ -1,0 +1,109 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Routing;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>How a follower has a request answered by the leader: once, in time, and never in a circle.</summary>
+internal static class Forwarding
+{
+    private static readonly TimeSpan _shortestPause = TimeSpan.FromMilliseconds(5);
+    private static readonly TimeSpan _longestPause = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>With less time than this nothing is sent again: cut off under way, what certainly was not done would become unknown.</summary>
+    private static readonly TimeSpan _leastForAnother = TimeSpan.FromMilliseconds(100);
+
+    private static readonly Result _answered = new Result.AnsweredElsewhere();
+
+    /// <summary>As <see cref="TryAsync"/>, for a write. One that another node forwarded goes no further, but waits if this node is about to lead.</summary>
+    public static ValueTask<Result?> TryWriteAsync(
+        RequestContext request, ReadOnlyMemory<byte> body, Deadline deadline, int tries, bool isRefusedHere, ForwardedProposal proposal) =>
+        request.Terms.IsForwarded ? RefuseUnlessElectedAsync(request, deadline) : TryAsync(request, body, deadline, tries, isRefusedHere, proposal);
+
+    /// <summary>Tries once to have the leader answer.</summary>
+    /// <param name="request">The request.</param>
+    /// <param name="body">Its body.</param>
+    /// <param name="deadline">How long it may take.</param>
+    /// <param name="tries">How often this was tried before.</param>
+    /// <param name="isRefusedHere">Whether this node led when it was asked, and did not take it.</param>
+    /// <param name="proposal">How the leader may do it without seeing the request; null when it must see it.</param>
+    /// <returns>The result; null when certainly nothing was done and it is worth another try.</returns>
+    public static async ValueTask<Result?> TryAsync(
+        RequestContext request, ReadOnlyMemory<byte> body, Deadline deadline, int tries, bool isRefusedHere, ForwardedProposal? proposal = null)
+    {
+        var node = request.Node;
+        if (tries > 0 && node.Health.Ending.IsCancellationRequested)
+        {
+            return new Result.Refused(TooLate(request));
+        }
+
+        try
+        {
+            var finding = node.Consensus.WaitForLeaderAsync(deadline.Token);
+            var leader = finding.IsCompletedSuccessfully ? finding.Result : await finding.AsTask().WaitAsync(node.Health.Ending);
+            if (leader.Id == node.Options.Node)
+            {
+                // It came to lead since it was asked; or it does not take anything, since it hands over.
+                return isRefusedHere || node.Consensus.Leadership.Role != Role.Leader ? await PauseAsync(request, leader, tries, deadline) : null;
+            }
+
+            if (request.Terms.NeverForward)
+            {
+                return new Result.Redirect(leader);
+            }
+
+            if (tries > 0 && deadline.Left < _leastForAnother)
+            {
+                return new Result.Refused(TooLate(request));
+            }
+
+            var forwarded = (proposal is null ? null : await proposal.TryAsync(request, leader, deadline))
+                ?? await request.ForwardAsync(leader, body, deadline);
+            node.Diagnosis.Metrics.Reads.Forwarded(forwarded);
+            return forwarded switch
+            {
+                Forwarded.Answered => _answered,
+                Forwarded.NothingDone => await PauseAsync(request, leader, tries, deadline),
+                _ when !request.MayChange => await PauseAsync(request, leader, tries, deadline),
+                _ when request.IsRepeatable && !request.Aborted.IsCancellationRequested => await AgainAsync(request, leader, tries, deadline),
+                _ => new Result.Refused(new Problem(
+                    ProblemCode.CommitTimeout, $"no answer came from the leader, {leader.Id}, after the write was sent to it")
+                {
+                    Outcome = ProblemOutcome.Unknown,
+                    Retryable = request.Terms.IsRepeatable || request.HasKeys,
+                }),
+            };
+        }
+        catch (OperationCanceledException) when (deadline.IsOver || node.Health.Ending.IsCancellationRequested)
+        {
+            return new Result.Refused(TooLate(request));
+        }
+    }
+
+    private static async ValueTask<Result?> RefuseUnlessElectedAsync(RequestContext request, Deadline deadline) =>
+        await request.Node.Consensus.LeadsSoonAsync(deadline.Token) ? null : new Result.NotLeader();
+
+    private static Problem TooLate(RequestContext request) => request.MayBeDone
+        ? new Problem(ProblemCode.CommitTimeout, "the leader did not answer in time; it may be done")
+        {
+            Outcome = ProblemOutcome.Unknown,
+            Retryable = true,
+        }
+        : new Problem(ProblemCode.NoLeader, "no leader answered in time; nothing was done") { Retryable = true };
+
+    private static ValueTask<Result?> AgainAsync(RequestContext request, Member asked, int tries, Deadline deadline)
+    {
+        request.MayBeDone = true;
+        return PauseAsync(request, asked, tries, deadline);
+    }
+
+    /// <summary>
+    /// What this node knows of the leader is behind for a moment after a change: it waits until it knows better, or for a
+    /// while, since the leader may be the right one and not ready yet.
+    /// </summary>
+    private static async ValueTask<Result?> PauseAsync(RequestContext request, Member asked, int tries, Deadline deadline)
+    {
+        var pause = _shortestPause * Math.Pow(2, Math.Min(tries, 8));
+        await request.Node.Consensus.WaitForChangeAsync(asked, pause < _longestPause ? pause : _longestPause, deadline.Token);
+        return null;
+    }
+}

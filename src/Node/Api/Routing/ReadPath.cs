@@ -1,0 +1,56 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consistency;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>The way of every read: through the gate, or to the leader.</summary>
+internal static class ReadPath
+{
+    /// <summary>How long a follower tries by itself before it lets the leader answer.</summary>
+    private static readonly TimeSpan _ownTry = TimeSpan.FromSeconds(1);
+
+    /// <summary>Answers a read.</summary>
+    public static ValueTask RunAsync(RequestContext request, GatedRead read)
+    {
+        if (request.Terms.IsForwarded && request.Node.Consensus.Leadership.Role != Role.Leader)
+        {
+            return request.AnswerAsync(new Result.NotLeader());
+        }
+
+        // The common case needs no deadline, and no state machine of its own.
+        return ReadAdmission.TryAtOnce(request, read) ? read.AnswerAsync(request, request.Node.Store.Read()) : RunInTimeAsync(request, read);
+    }
+
+    private static async ValueTask RunInTimeAsync(RequestContext request, GatedRead read)
+    {
+        var (node, terms) = (request.Node, request.Terms);
+        var mayForward = terms.FallsBackToLeader && !terms.IsForwarded;
+        using var deadline = Deadline.Start(terms.Wait, node.Time);
+        for (var tries = 0; ; tries++)
+        {
+            var follows = mayForward && node.Consensus.Leadership.Role != Role.Leader;
+            var passage = await ReadAdmission.OpenAsync(request, read, follows ? Shorter(deadline.Left / 2, _ownTry) : deadline.Left);
+            if (passage == Passage.Open)
+            {
+                await (ReadAdmission.Pass(request, read) is { } ahead ? request.RefuseAsync(ahead) : read.AnswerAsync(request, node.Store.Read()));
+                return;
+            }
+
+            if (!mayForward || deadline.IsOver)
+            {
+                await request.RefuseAsync(ReadAdmission.Refusal(passage, terms));
+                return;
+            }
+
+            if (await Forwarding.TryAsync(request, read.Body, deadline, tries, isRefusedHere: !follows) is { } end)
+            {
+                await (end is Result.Refused && passage == Passage.NotCaughtUp
+                    ? request.RefuseAsync(ReadAdmission.Refusal(passage, terms))
+                    : request.AnswerAsync(end));
+                return;
+            }
+        }
+    }
+
+    private static TimeSpan Shorter(TimeSpan left, TimeSpan right) => left < right ? left : right;
+}

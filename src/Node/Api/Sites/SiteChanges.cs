@@ -1,0 +1,96 @@
+using RaftCluster.Node.Consistency;
+using RaftCluster.Node.Sites;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>Gives another site what it lacks.</summary>
+/// <param name="request">The request.</param>
+/// <param name="name">The site that asks.</param>
+/// <param name="id">Its id; 0 when it states none.</param>
+/// <param name="lineage">Its first id; null when it states none.</param>
+internal sealed class SiteChanges(RequestContext request, string name, ulong id, ulong? lineage)
+{
+    /// <summary>The rest after writes that are not for the site, so that a busy cluster does not look once for each.</summary>
+    private static readonly TimeSpan _rest = TimeSpan.FromMilliseconds(15);
+
+    private static readonly TimeSpan _confirmation = TimeSpan.FromSeconds(2);
+
+    /// <summary>Answers with a page of a table as of a revision.</summary>
+    public async ValueTask CopyAsync(string table, long revision, byte[] after)
+    {
+        SitePage? page = null;
+        var problem = (request.Node.Store.Applied.Revision < revision ? await ConfirmAsync() : null)
+            ?? (request.Node.Store.Applied.Revision < revision ? Problem.Malformed("at", "at is a revision that has happened") : null)
+            ?? Read(changes => page = changes.Copy(table, revision, after));
+        await (page is null ? request.RefuseAsync(problem ?? TableChecks.Absent(table, "copy")) : AnswerAsync(page));
+    }
+
+    /// <summary>Answers with the changes from a revision on, and waits for some if there are none.</summary>
+    public async ValueTask FollowAsync(long from)
+    {
+        using var deadline = request.StartDeadline();
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, request.Aborted, request.Node.Health.Ending);
+        var (isLast, moved, isDefined) = (request.Terms.Wait == TimeSpan.Zero, false, false);
+        while (true)
+        {
+            // A node that is cut off from its cluster must not say that there is nothing new.
+            SitePage page = null!;
+            if (((isLast ? await ConfirmAsync() : null) ?? Read(changes => (page, isDefined) = (changes.Follow(from), changes.MetDefinition))) is { } problem)
+            {
+                await request.RefuseAsync(problem);
+                return;
+            }
+
+            moved |= page.Head.Moved;
+            if (isLast || isDefined || !page.Changes.IsEmpty || page.Head.Next <= page.Head.Revision)
+            {
+                await AnswerAsync(page with { Head = page.Head with { Moved = moved } });
+                return;
+            }
+
+            if (page.Head.Next > from)
+            {
+                await Task.Delay(_rest, request.Node.Time, stop.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+
+            from = page.Head.Next;
+            isLast = stop.IsCancellationRequested || await request.Node.Gate.WaitForRevisionAsync(from, stop.Token) != Passage.Open;
+        }
+    }
+
+    private async ValueTask<Problem?> ConfirmAsync()
+    {
+        using var limit = new CancellationTokenSource(_confirmation, request.Node.Time);
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, request.Aborted, request.Node.Health.Ending);
+        return await request.Node.Gate.ConfirmAsync(stop.Token) == Passage.Open
+            ? null
+            : new Problem(ProblemCode.NotCaughtUp, "no leader confirms that this node has the newest changes") { Retryable = true };
+    }
+
+    private Problem? Read(Action<SharedChanges> read)
+    {
+        using var rows = request.Node.Store.Read();
+        if (OwnSite.Read(rows) is not { } own || SiteRow.Read(rows, name) is not { } site)
+        {
+            return OwnSite.Read(rows)?.Name == name
+                ? new Problem(ProblemCode.Conflict, $"this cluster is called {name} itself: each site needs a name of its own")
+                : SiteRemoval.Absent(name) with { Detail = $"it has no link to {name}: 'raftctl site add' links both directions" };
+        }
+
+        if (own.Cluster != request.Node.Options.ClusterId)
+        {
+            return new Problem(ProblemCode.NotCaughtUp, "this site was restored, and has no new id yet") { Retryable = true };
+        }
+
+        if (site.Id != 0 && (lineage ?? site.Lineage) != site.Lineage)
+        {
+            return new Problem(
+                ProblemCode.Conflict, $"{own.Name} knows another cluster as {name}. If that one is lost, run 'raftctl site remove {name}' at {own.Name} and link the two anew");
+        }
+
+        read(new SharedChanges(rows, request.Node.Definitions, own, site, id, request.Node.Consensus.Clock));
+        return null;
+    }
+
+    private ValueTask AnswerAsync(SitePage page) => request.AnswerAsync(new Result.SitePageRead(page));
+}

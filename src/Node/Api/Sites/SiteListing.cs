@@ -1,0 +1,17 @@
+using RaftCluster.Node.Sites;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>Lists the other sites and their links, which the leader keeps.</summary>
+internal static class SiteListing
+{
+    public static ValueTask RunAsync(RequestContext request) => LeaderPath.RunAsync(request, static async (request, cancellation) =>
+    {
+        _ = request.Node.Sites!.IsNamed || await request.Node.Sites.WaitForNameAsync(cancellation);
+        using var rows = request.Node.Store.Read();
+        var (own, sites, conflicts) = (OwnSite.Read(rows), request.Node.Sites!.Survey(rows), request.Node.Store.Conflicts);
+        var unlinked = SharedChanges.Tables(rows, request.Node.Definitions).SelectMany(static table => table.Definition.Sites).Distinct()
+            .Where(name => name != own?.Name && sites.TrueForAll(site => site.Row.Name != name)).ToList();
+        return new Result.SitesListed(rows.Position.Revision, own, sites, unlinked, conflicts.Open, conflicts.Lost.Values.Sum());
+    });
+}

@@ -1,0 +1,11 @@
+namespace RaftCluster.Node.Api;
+
+/// <summary>Which site answers for a row that one site alone writes.</summary>
+internal enum SiteTerm
+{
+    /// <summary>The one that was asked.</summary>
+    Here,
+
+    /// <summary>The one that writes the row.</summary>
+    Home,
+}

@@ -1,0 +1,33 @@
+using System.Text;
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>Reads a table's definition.</summary>
+internal sealed class TableLookup(string table) : Lookup
+{
+    /// <inheritdoc/>
+    protected override Result Find(RequestContext request, IRowReader view, long revision)
+    {
+        var (found, newest) = (request.Node.Definitions.FindWhole(view, table, revision), view.Position.Revision);
+        return Refusals.OfIfMatch(request.Terms, found?.Revision ?? 0, newest) is { } refused ? new Result.Refused(refused)
+            : found is null ? new Result.Refused(TableChecks.Absent(table) with { Revision = newest })
+            : new Result.TableFound(newest, found, found.IsBuiltIn ? SizeIn(view, table) : null);
+    }
+}
+
+/// <summary>Lists all tables, the built-in one first.</summary>
+internal sealed class TableListing : Lookup
+{
+    /// <inheritdoc/>
+    protected override Result Find(RequestContext request, IRowReader view, long revision)
+    {
+        var definitions = request.Node.Definitions;
+        var tables = view.Range(SystemTables.Tables, KeyRange.All, revision)
+            .Select(row => definitions.Of(Encoding.UTF8.GetString(row.Key.Span), row))
+            .Where(static table => table.Name != TableNames.KeyValue)
+            .Prepend(definitions.FindWhole(view, TableNames.KeyValue, revision)!);
+        return new Result.TablesListed(view.Position.Revision, revision, [.. tables.Select(table => (table, SizeIn(view, table.Name)))]);
+    }
+}

@@ -1,0 +1,31 @@
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>Writes what a transaction did, with rows in the form that their tables had.</summary>
+internal static class TransactionResults
+{
+    /// <summary>The result as JSON.</summary>
+    /// <param name="node">The node.</param>
+    /// <param name="result">What the transaction did.</param>
+    /// <param name="view">The view that it was read from; null when it went through the log.</param>
+    public static ReadOnlySpan<byte> Show(NodeServices node, Result.Transacted result, IRowReader? view)
+    {
+        using var newest = view is null ? node.Store.Read() : null;
+        var (rows, (input, outcome)) = (view ?? newest!, result);
+        return ResultWriter.Show(
+            outcome, outcome.Succeeded ? input.Then : input.Else, table => FormOf(node.Definitions, rows, table, outcome.Revision));
+    }
+
+    /// <summary>
+    /// The table as it was when the transaction was done, which is as it was required to be: so a replay shows rows as the
+    /// first answer did. If that history was dropped, rows are shown as they were kept.
+    /// </summary>
+    private static RowForm FormOf(Definitions definitions, IRowReader rows, string table, long revision)
+    {
+        revision = Math.Min(revision, rows.Position.Revision);
+        var found = revision >= rows.OldestRevision ? definitions.Find(rows, table, revision) : null;
+        return new RowForm(found ?? Table.BuiltIn(table));
+    }
+}

@@ -1,0 +1,135 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Auditing;
+using RaftCluster.Node.Backups;
+using RaftCluster.Node.Changes;
+using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Connections;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consistency;
+using RaftCluster.Node.Diagnosis;
+using RaftCluster.Node.Etcd;
+using RaftCluster.Node.Http;
+using RaftCluster.Node.Http.Access;
+using RaftCluster.Node.Http.Listening;
+using RaftCluster.Node.Leaderless;
+using RaftCluster.Node.Leases;
+using RaftCluster.Node.Metrics;
+using RaftCluster.Node.Sites;
+using RaftCluster.Node.Space;
+using RaftCluster.Node.Supervision;
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Host;
+
+/// <content>The last stage, which tests also run on scripted agreement.</content>
+internal sealed partial class NodeHost
+{
+    /// <summary>Builds the parts that serve requests, and starts to listen.</summary>
+    /// <param name="options">The node's options.</param>
+    /// <param name="history">The history that its tokens name.</param>
+    /// <param name="consensus">The port to agreement.</param>
+    /// <param name="store">The rows.</param>
+    /// <param name="leases">Who counts the time of leases.</param>
+    /// <param name="backups">Who makes backups.</param>
+    /// <param name="checkWritable">Tries the data folder: what is wrong with it, or null.</param>
+    /// <param name="logging">Where it logs.</param>
+    /// <param name="time">The clock.</param>
+    /// <param name="space">The room on its disk; null when it is not watched.</param>
+    /// <param name="diagnosis">What it measures of itself; null for a new one.</param>
+    /// <param name="audit">Where what administrators ask for is written; null for nowhere.</param>
+    /// <param name="connections">The places for its connections; null for as many as files may be open.</param>
+    /// <param name="leaderless">Serves tables without a leader; null where there can be none.</param>
+    /// <exception cref="IOException">The address can't be listened on.</exception>
+    internal static async Task<ApiServer> StartApiAsync(
+        NodeOptions options,
+        History history,
+        IConsensus consensus,
+        IStateMachine store,
+        LeaseKeeper leases,
+        BackupSource backups,
+        Func<string?> checkWritable,
+        ILoggerFactory logging,
+        TimeProvider time,
+        NodeSpace? space = null,
+        NodeDiagnosis? diagnosis = null,
+        AuditLog? audit = null,
+        NodeConnections? connections = null,
+        LeaderlessNode? leaderless = null)
+    {
+        var freshness = new Freshness(time);
+        var gate = new ReadGate(consensus, store, freshness);
+        var forwarder = new Forwarder(
+            options.Node,
+            options.Members.Where(member => member.Id != options.Node),
+            options.Security,
+            () => consensus.Status.Members.Select(member => member.Member));
+        var ending = new CancellationTokenSource();
+        var health = new Health(consensus, store, checkWritable, time) { Ending = ending.Token };
+        var feeds = new ChangeHub(consensus, store, FeedLimits.Of(options), time, history.CursorMark);
+        var reads = new LongReads();
+        var api = new Http.Api
+        {
+            Options = options,
+            History = history,
+            Consensus = consensus,
+            Store = store,
+            Freshness = freshness,
+            LongReads = reads,
+            Gate = gate,
+            Headers = new AnswerHeaders(options.Node, consensus, freshness, history),
+            Forwarder = forwarder,
+            Etcd = new EtcdProtocol(),
+            Health = health,
+            Feeds = feeds,
+            Leases = leases,
+            Backups = backups,
+            LockQueue = new LockQueue(leases, store),
+            LockExits = new LockExits(consensus, store),
+            LockVisits = new LockVisits(consensus, time),
+            Definitions = new Definitions(),
+            Space = space,
+            Audit = audit,
+            Leaderless = leaderless,
+            Authenticator = options.Security.Admins is { } admins ? new Authenticator(admins, store, gate, time) : null,
+            Browsers = BrowserGuard.Of(options, () => consensus.Status.Members.Select(member => member.Member.Url)),
+            Diagnosis = diagnosis ?? new NodeDiagnosis(time),
+            Time = time,
+            Log = logging.CreateLogger("RaftCluster.Node.Http"),
+        };
+        connections ??= new NodeConnections(ConnectionLimits.OfProcess(options.MaxConnections), logging, time);
+        Measure(api, connections);
+
+        try
+        {
+            var listener = await ApiListener.StartAsync(options.HttpEndPoint, new Dispatcher(api).InvokeAsync, logging, time, connections.Http, options.Security.Certificates?.ForClients);
+            var site = new LocalSite(consensus, store, api.Definitions, time, transaction => RoomForWrites.Refuse(api, transaction)?.Detail);
+            api.Sites = new SiteKeeper(site, options, logging.CreateLogger("RaftCluster.Node.Sites"));
+            return new ApiServer(api, listener, new FreshnessKeeper(gate, freshness, time), ending);
+        }
+        catch
+        {
+            reads.Dispose();
+            await feeds.DisposeAsync();
+            forwarder.Dispose();
+            ending.Dispose();
+            throw;
+        }
+    }
+
+    private static void Measure(Http.Api api, NodeConnections connections)
+    {
+        var (metrics, options) = (api.Diagnosis.Metrics, api.Options);
+        metrics.Add(
+            new ConsensusCollector(options, api.History, api.Consensus, metrics.Consensus),
+            new StoreCollector(options, api.Store),
+            new ConnectionsCollector(connections),
+            new LeaderlessCollector(api.Leaderless, api.Consensus, options.Node),
+            new SitesCollector(() => api.Sites, api.Store, api.Leaderless, api.Time),
+            new ServingCollector(options, api.Health, api.Freshness, api.Feeds, api.Backups));
+        if (api.Space is { } space)
+        {
+            metrics.Add(new SpaceCollector(space));
+        }
+    }
+}

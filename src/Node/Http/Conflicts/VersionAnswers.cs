@@ -1,0 +1,59 @@
+using System.Text.Json;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Tables;
+
+namespace RaftCluster.Node.Http.Conflicts;
+
+/// <summary>Writes the versions of a row.</summary>
+internal static class VersionAnswers
+{
+    public static ValueTask ShowAsync(Call call, Result.VersionsFound found)
+    {
+        call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
+        if (found.RowRevision is { } revision)
+        {
+            call.Response.Headers.ETag = Call.ETag(revision);
+        }
+
+        return call.EndJsonAsync(json => Write(json, found.Row, new RowShape(found.Table.Definition)));
+    }
+
+    /// <summary>Writes a row's context and versions, into an object that is begun.</summary>
+    public static void Write(Utf8JsonWriter json, ShownConflict row, RowShape shape)
+    {
+        json.WriteString("context", row.Context);
+        json.WriteStartArray("versions");
+        foreach (var version in row.Versions)
+        {
+            Write(json, version, shape);
+        }
+
+        json.WriteEndArray();
+    }
+
+    private static void Write(Utf8JsonWriter json, ShownVersion version, RowShape shape)
+    {
+        json.WriteStartObject();
+        json.WriteString("id", version.Id);
+        json.WriteString("site", version.Site);
+        json.WriteString("time", Locks.Instant.Show(version.Time));
+        json.WritePropertyName("value");
+        if (version.Value is { } value)
+        {
+            json.WriteRawValue(shape.Apply(value).Span, skipInputValidation: true);
+        }
+        else
+        {
+            json.WriteNullValue();
+            json.WriteBoolean("deleted", true);
+        }
+
+        json.WriteString("state", version.State switch
+        {
+            VersionState.Current => "current",
+            VersionState.Open => "open",
+            _ => "lost",
+        });
+        json.WriteEndObject();
+    }
+}

@@ -1,0 +1,92 @@
+using RaftCluster.StateMachine.Storage.Copies;
+
+namespace RaftCluster.Node.Leaderless;
+
+/// <summary>The result of comparing a table's copies.</summary>
+/// <param name="Rows">How many rows were compared, tombstones among them.</param>
+/// <param name="Fetched">How many this node lacked, or had older.</param>
+/// <param name="Sent">How many the other lacked, or had older.</param>
+/// <param name="IsWhole">Whether it came to the end: the other may have stopped to answer.</param>
+/// <param name="Standing">The least standing of the other copy meanwhile.</param>
+internal readonly record struct Compared(long Rows, long Fetched, long Sent, bool IsWhole, Standing Standing)
+{
+    /// <summary>Whether the other copy refused rows, as one does whose disk is low. This node still has all of the other's.</summary>
+    public bool IsOneWay { get; init; }
+}
+
+/// <summary>
+/// Anti-entropy: compares this node's copy of a table with another, a page a request, by one hash. Where that differs, the other tells the
+/// hash of each row, and the rows that differ are exchanged. Nothing is stored for this, so a write pays nothing.
+/// </summary>
+/// <param name="parts">This node's copy, and the way to the other.</param>
+/// <param name="node">The other node.</param>
+/// <param name="isPaced">Whether it keeps to the rate of work in the background.</param>
+internal sealed class CopyComparison(CopyParts parts, string node, bool isPaced)
+{
+    private Compared _sum = new(0, 0, 0, IsWhole: false, Standing.Complete);
+
+    /// <summary>Compares the table that a revision made, and has both copies get what they lack.</summary>
+    public async Task<Compared> RunAsync(long table, CancellationToken stop)
+    {
+        var copy = await parts.Own.OpenAsync(table).ConfigureAwait(false);
+        await parts.Gossip.KeepAsync().ConfigureAwait(false);
+        // The other finishes its waiting writes first: a disk that this node has lost may have acknowledged one of them.
+        if (await parts.Peers.AskAllAsync(node, [CopyRequest.About(CopyQuestion.Ping, table)], stop).ConfigureAwait(false) is null)
+        {
+            return _sum;
+        }
+
+        for (var left = PlaceRange.Of(table); !left.IsEmpty;)
+        {
+            var generation = parts.Gossip.Facts.Generation;
+            var page = CopyPage.Read(copy, left);
+            if (await parts.Peers.AskAllAsync(node, [page.Compare()], stop).ConfigureAwait(false) is not [var answer])
+            {
+                return _sum;
+            }
+
+            var (covered, differing, lacking) = page.Against(answer);
+            Lower(answer.Standing);
+            if (await ExchangeAsync(copy, differing, lacking, generation, stop).ConfigureAwait(false) is not { } bytes)
+            {
+                return _sum;
+            }
+
+            _sum = _sum with { Rows = _sum.Rows + covered.Rows.Select(row => row.Place).Union(differing, PlaceComparer.Instance).Count() };
+            left = left.Behind(covered.Range);
+            await parts.PaceAsync(isPaced && !left.IsEmpty ? page.Bytes + bytes : 0, stop).ConfigureAwait(false);
+        }
+
+        return _sum with { IsWhole = true };
+    }
+
+    /// <returns>How many bytes were fetched; null when this copy did not get all.</returns>
+    private async Task<long?> ExchangeAsync(LocalCopy copy, List<byte[]> differing, List<KeptRow> lacking, long generation, CancellationToken stop)
+    {
+        var before = differing.ConvertAll(place => copy.Find(place));
+        if (await parts.Peers.AskAllAsync(node, differing.Select((place, at) => CopyRequest.Read(place, before[at])), stop).ConfigureAwait(false) is not { } theirs)
+        {
+            return null;
+        }
+
+        var intakes = differing.Select((place, at) => parts.Admit(CopyRequest.Write(place, theirs[at].Record, generation))).ToList();
+        var merged = await copy.WriteAsync(intakes.ConvertAll(intake => intake.Write)).ConfigureAwait(false);
+        var (writes, fetched) = (lacking.ConvertAll(row => CopyRequest.Write(row.Place, row.Record, generation)), 0);
+        for (var at = 0; at < merged.Length; at++)
+        {
+            Lower(theirs[at].Standing);
+            fetched += merged[at].Span.SequenceEqual(before[at].Span) ? 0 : 1;
+            if (theirs[at].Reply != CopyReply.Same && !merged[at].Span.SequenceEqual(theirs[at].Record.Span))
+            {
+                writes.Add(CopyRequest.Write(differing[at], merged[at], generation));
+            }
+        }
+
+        var sent = (await parts.Peers.AskAllAsync(node, writes, stop).ConfigureAwait(false))?.Length;
+        parts.Measures.ByComparison.Add(fetched + (sent ?? 0));
+        _sum = _sum with { Fetched = _sum.Fetched + fetched, Sent = _sum.Sent + (sent ?? 0), IsOneWay = _sum.IsOneWay || sent is null };
+        return intakes.TrueForAll(intake => intake.Answer.IsDone) ? theirs.Sum(answer => (long)answer.Record.Length) : null;
+    }
+
+    private void Lower(Standing standing) => _sum = standing < _sum.Standing ? _sum with { Standing = standing } : _sum;
+}

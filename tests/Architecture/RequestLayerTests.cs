@@ -1,0 +1,20 @@
+using System.Text.RegularExpressions;
+
+namespace RaftCluster.Tests.Architecture;
+
+/// <summary>The logic of requests is in <c>src/Node/Api</c>.</summary>
+public sealed class RequestLayerTests
+{
+    [Theory]
+    [InlineData(@"\bStore\.Read\b")]
+    [InlineData(@"\b[aA]pi\.(Definitions|Gate|Leases|LockQueue)\b")]
+    [InlineData(@"\bConsensus\.\w+Async\b")]
+    [InlineData(@"\bLeaderless[!?]?\.(Rows|Pages|Survey|Tables)\b")]
+    public void Http_reaches_rows_and_agreement_only_through_Api(string use)
+    {
+        var sources = Repository.Sources("src/Node/Http").ToList();
+
+        Assert.NotEmpty(sources);
+        Assert.Empty(sources.Where(source => Regex.IsMatch(source.Code, use)).Select(source => source.Path));
+    }
+}
