@@ -12,7 +12,7 @@ namespace RaftCluster.Tests;
 /// </summary>
 public sealed class LongestFirst : ITestCollectionOrderer
 {
-    private static readonly string[] _long = ["EndToEnd", "Cli", "Node.Offline", "Node.Consensus", "Deploy"];
+    private static readonly string[] _long = ["EndToEnd", "Cli", "Node.Offline", "Node.Consensus", "Deploy", "Chaos", "Node.Log", "StateMachine"];
 
     public IReadOnlyCollection<TTestCollection> OrderTestCollections<TTestCollection>(IReadOnlyCollection<TTestCollection> testCollections)
         where TTestCollection : ITestCollection =>

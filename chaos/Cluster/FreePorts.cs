@@ -49,10 +49,11 @@ internal static class FreePorts
 
     private static bool IsFree(int port)
     {
-        using var probe = new TcpListener(IPAddress.Loopback, port);
+        // The probe does not listen: a process that another thread starts just now has a copy of it for a moment, which would keep the port.
+        using var probe = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         try
         {
-            probe.Start();
+            probe.Bind(new IPEndPoint(IPAddress.Loopback, port));
             return true;
         }
         catch (SocketException taken) when (taken.SocketErrorCode == SocketError.AddressAlreadyInUse)

@@ -14,11 +14,11 @@ public sealed class KeyPathTests
         .Array[1, 40].Select(string.Concat);
 
     [Fact]
-    public void A_key_comes_back_when_its_path_is_decoded() => _keys.Sample(key =>
+    public void A_key_comes_back_when_its_path_is_decoded() => _keys.Seeded().Sample(key =>
         Uri.UnescapeDataString(KeyPath.Encode(key)) == key);
 
     [Fact]
-    public void A_path_survives_what_URL_libraries_and_proxies_do_to_one() => _keys.Sample(key =>
+    public void A_path_survives_what_URL_libraries_and_proxies_do_to_one() => _keys.Seeded().Sample(key =>
     {
         var path = KeyPath.Encode(key);
         // What a normalising library would make of it: folded dots and slashes would be another key.

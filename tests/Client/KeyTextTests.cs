@@ -7,7 +7,7 @@ public sealed class KeyTextTests
 {
     [Fact]
     public void Every_key_has_a_text_of_its_own_and_comes_back_from_it() =>
-        Gen.OneOf(Gen.Byte.Array[0, 12], Gen.String.Select(System.Text.Encoding.UTF8.GetBytes)).Sample(key =>
+        Gen.OneOf(Gen.Byte.Array[0, 12], Gen.String.Select(System.Text.Encoding.UTF8.GetBytes)).Seeded().Sample(key =>
             KeyText.ToBytes(KeyText.Of(key)).AsSpan().SequenceEqual(key));
 
     [Fact]

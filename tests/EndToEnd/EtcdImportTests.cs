@@ -113,8 +113,8 @@ public sealed class EtcdImportTests
     /// <summary>Copies a source that is written to all the time, and compares both when its writer has stopped.</summary>
     private static async Task SwitchAsync(string url, EtcdClient source, string endpoints, EtcdClient target, bool compacts, Func<Task>? trouble = null)
     {
-        var lease = (await source.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { TTL = 60 })).ID;
-        var ended = (await source.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { TTL = 60 })).ID;
+        var lease = (await source.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { TTL = 3600 })).ID;
+        var ended = (await source.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { TTL = 3600 })).ID;
         for (var many = 0; many < 30; many++)
         {
             var request = new TxnRequest();
@@ -142,7 +142,7 @@ public sealed class EtcdImportTests
         }
 
         await source.CallAsync<LeaseRevokeResponse>("Lease/LeaseRevoke", new LeaseRevokeRequest { ID = ended });
-        var late = (await source.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { TTL = 30 })).ID;
+        var late = (await source.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { TTL = 1800 })).ID;
         await stop.CancelAsync();
         await writes;
         await PutAsync(source, "late", "1", late);
@@ -157,7 +157,7 @@ public sealed class EtcdImportTests
         Assert.True(here.Header.Revision > there.Header.Revision);
         Assert.Equal(new[] { lease, late }.Order(), (await target.CallAsync<LeaseLeasesResponse>("Lease/LeaseLeases", new LeaseLeasesRequest())).Leases.Select(one => one.ID).Order());
         var left = await target.CallAsync<LeaseTimeToLiveResponse>("Lease/LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = late, Keys = true });
-        Assert.Equal((30, "late"), (left.GrantedTTL, Assert.Single(left.Keys).ToStringUtf8()));
+        Assert.Equal((1800, "late"), (left.GrantedTTL, Assert.Single(left.Keys).ToStringUtf8()));
 
         // A client that goes on with what it saw there hears that it missed something.
         await using var watch = await target.OpenAsync("Watch/Watch");
@@ -208,7 +208,7 @@ public sealed class EtcdImportTests
 
     private static Process Start(string endpoints, params string[] words)
     {
-        var start = UpRun.Raftctl(words);
+        var start = UpRun.Raftctl(words.Contains("--timeout") ? words : ["--timeout", "2m", .. words]);
         (start.RedirectStandardOutput, start.RedirectStandardError) = (true, true);
         start.Environment["RAFT_ENDPOINTS"] = endpoints;
         return Process.Start(start)!;

@@ -10,12 +10,12 @@ public sealed class ModelTests : ClusterTests
     private const int Operations = 2_000;
 
     /// <summary>So long that no election comes of a busy machine: the model knows no refusals but those asked for.</summary>
-    private protected override string[] Options => ["--election-timeout", "2s"];
+    private protected override string[] Options => ["--election-timeout", "10s"];
 
     [Fact]
     public Task Two_thousand_random_operations_are_answered_as_by_the_model_with_a_restart_in_the_middle() =>
-        Operation.Any.Array[Operations].SampleAsync(
-            PlayAsync, iter: 1, threads: 1, print: static operations => $"{operations.Length} operations");
+        Operation.Any.Array[Operations].Seeded().SampleAsync(
+            PlayAsync, iter: 1, print: static operations => $"{operations.Length} operations");
 
     private async Task PlayAsync(Operation[] operations)
     {

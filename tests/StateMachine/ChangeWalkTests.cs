@@ -124,7 +124,7 @@ public sealed class ChangeWalkTests : IDisposable
     }
 
     [Fact]
-    public void Random_histories_are_walked_as_the_model_applied_them() => Generated.Command.Array[1, 6].Array[20, 60].Sample(
+    public void Random_histories_are_walked_as_the_model_applied_them() => Generated.Command.Array[1, 6].Array[20, 60].Seeded().Sample(
         entries =>
         {
             using var folder = new TemporaryFolder();
@@ -148,8 +148,7 @@ public sealed class ChangeWalkTests : IDisposable
             using var actual = store.Read();
             Assert.Equal(expected.Tables(), actual.Tables());
         },
-        iter: 40,
-        threads: 1);
+        iter: 40);
 
     private static List<string> Walk(IStateMachine store, ChangePlace from)
     {

@@ -44,7 +44,7 @@ public sealed class ClearingTests : IDisposable
     }
 
     [Fact]
-    public void Whatever_else_happens_all_reads_are_those_of_rows_removed_one_by_one() => Gen.Select(Gen.Int[0, int.MaxValue], Gen.Int[16, 48]).Sample(
+    public void Whatever_else_happens_all_reads_are_those_of_rows_removed_one_by_one() => Gen.Select(Gen.Int[0, int.MaxValue], Gen.Int[16, 48]).Seeded().Sample(
         (seed, steps) =>
         {
             using var folder = new TemporaryFolder();
@@ -68,8 +68,7 @@ public sealed class ClearingTests : IDisposable
                 together.Dispose();
             }
         },
-        iter: 15,
-        threads: 1);
+        iter: 15);
 
     [Fact]
     public void A_node_that_is_killed_goes_on_where_it_was()

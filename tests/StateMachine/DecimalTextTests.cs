@@ -76,7 +76,7 @@ public sealed class DecimalTextTests
     }
 
     [Fact]
-    public void Order_and_sum_agree_with_fractions_of_whole_numbers() => Gen.Select(Number, Number).Sample(
+    public void Order_and_sum_agree_with_fractions_of_whole_numbers() => Gen.Select(Number, Number).Seeded().Sample(
         static (left, right) =>
         {
             Assert.Equal(Millionths(left).CompareTo(Millionths(right)), Parse(left).CompareTo(Parse(right)));

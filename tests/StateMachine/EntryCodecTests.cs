@@ -39,7 +39,7 @@ public sealed class EntryCodecTests
     [Fact]
     public void Whatever_is_written_is_read_again()
     {
-        Generated.Commands.Sample(
+        Generated.Commands.Seeded().Sample(
             commands => Assert.Equal(commands.Select(Describe), Decode(Entry(5, commands)).Select(Describe)),
             iter: 2_000);
     }
@@ -81,7 +81,7 @@ public sealed class EntryCodecTests
     [Fact]
     public void Damage_decodes_to_something_else_or_is_noticed_and_nothing_worse()
     {
-        Gen.Select(Generated.Commands, Gen.Select(Gen.Int[0, 10_000], Gen.Byte).Array[1, 4]).Sample(
+        Gen.Select(Generated.Commands, Gen.Select(Gen.Int[0, 10_000], Gen.Byte).Array[1, 4]).Seeded().Sample(
             (commands, flips) =>
             {
                 var entry = Entry(5, commands);
@@ -97,7 +97,7 @@ public sealed class EntryCodecTests
 
     [Fact]
     public void Any_bytes_decode_or_are_noticed_and_nothing_worse() =>
-        Gen.Byte.Array[0, 200].Sample(
+        Gen.Byte.Array[0, 200].Seeded().Sample(
             static bytes =>
             {
                 if (bytes.Length > 0)
@@ -145,7 +145,7 @@ public sealed class EntryCodecTests
     [Fact]
     public void A_precondition_means_the_same_read_in_place()
     {
-        Gen.Select(Generated.Precondition, Gen.Long[0, 6]).Sample((when, revision) =>
+        Gen.Select(Generated.Precondition, Gen.Long[0, 6]).Seeded().Sample((when, revision) =>
         {
             var reader = EntryCodec.ReadTransactions(Entry(1, Put("k", when: when)));
             Assert.True(reader.Next(out var transaction));

@@ -41,7 +41,7 @@ public sealed class JsonTextTests
     [Fact]
     public void Whatever_bytes_come_nothing_is_thrown() => Gen.Select(
         Gen.OneOf("\\ud800", "\\udc00", "\"", "a", "{", "}", "[", "]", ":", ",", "1", "-", "e", ".", "\\", "\u00ff", "null", "\\u00", "\\n").Array[0, 12],
-        Gen.Enum<Comparison>()).Sample(
+        Gen.Enum<Comparison>()).Seeded().Sample(
             static (parts, comparison) =>
             {
                 var text = Bytes(string.Concat(parts));

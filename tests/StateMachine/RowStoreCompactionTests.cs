@@ -16,7 +16,7 @@ public sealed class RowStoreCompactionTests : IDisposable
     [Fact]
     public void From_the_floor_on_everything_reads_as_before_and_nothing_else_is_kept() => Gen
         .Select(Generated.Command.Array[1, 6].Array[5, 40], Gen.Double.Unit, Gen.Bool, Gen.Int[1, 7])
-        .Sample((entries, share, crash, slice) =>
+        .Seeded().Sample((entries, share, crash, slice) =>
         {
             using var folder = new TemporaryFolder();
             var store = RowStore.Open(folder.Sub("store"));

@@ -109,7 +109,7 @@ public sealed class RowStoreGiveBackTests : IDisposable
 
     /// <summary>RocksDB removes files a moment after it has replaced them.</summary>
     private void AssertIsBelow(long most) =>
-        Assert.True(SpinWait.SpinUntil(() => Bytes() < most, TimeSpan.FromSeconds(10)), $"{Bytes()}, and should be below {most}");
+        Assert.True(SpinWait.SpinUntil(() => Bytes() < most, TimeSpan.FromMinutes(2)), $"{Bytes()}, and should be below {most}");
 
-    private long Bytes() => new DirectoryInfo(_folder.Path).GetFiles("*.sst").Sum(file => file.Length);
+    private long Bytes() => new DirectoryInfo(_folder.Path).GetFiles("*.sst").Sum(file => file.Exists ? file.Length : 0);
 }

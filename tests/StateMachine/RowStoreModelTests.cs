@@ -45,7 +45,7 @@ public sealed class RowStoreModelTests
 
     [Fact]
     public void Random_histories_agree_with_the_model() =>
-        Steps.Array[Operations / 4, Operations / 3].Sample(Run, iter: 4, threads: 1);
+        Steps.Array[Operations / 4, Operations / 3].Seeded().Sample(Run, iter: 4);
 
     private static Gen<Precondition> Condition() => Gen.Frequency(
         (6, Gen.Const(Precondition.None)),

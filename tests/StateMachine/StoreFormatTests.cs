@@ -45,7 +45,7 @@ public sealed class StoreFormatTests : IDisposable
     [Fact]
     public void History_keys_keep_the_order_and_give_the_key_back()
     {
-        CsCheck.Check.Sample(CsCheck.Gen.Select(Generated.Key, Generated.Key), (left, right) =>
+        CsCheck.Check.Sample(CsCheck.Gen.Select(Generated.Key, Generated.Key).Seeded(), (left, right) =>
         {
             var groups = new[] { Group(left), Group(right) };
             Assert.Equal(

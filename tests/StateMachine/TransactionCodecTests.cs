@@ -171,7 +171,7 @@ public sealed class TransactionCodecTests
     }
 
     [Fact]
-    public void Whatever_is_written_is_read_again() => Generated.Transaction.Sample(
+    public void Whatever_is_written_is_read_again() => Generated.Transaction.Seeded().Sample(
         static transaction =>
         {
             var reader = EntryCodec.ReadTransactions(EntryOf(1, EntryCodec.EncodeTransaction(transaction)));
@@ -222,7 +222,7 @@ public sealed class TransactionCodecTests
 
     [Fact]
     public void Damage_decodes_to_something_else_or_is_noticed_and_nothing_worse() => Gen.Select(
-        Generated.Transaction, Gen.Select(Gen.Int[0, 10_000], Gen.Byte).Array[1, 4]).Sample(
+        Generated.Transaction, Gen.Select(Gen.Int[0, 10_000], Gen.Byte).Array[1, 4]).Seeded().Sample(
             (transaction, flips) =>
             {
                 var entry = EntryOf(5, EntryCodec.EncodeFramed(Terms, Fences, EntryCodec.EncodeTransaction(transaction)));

@@ -54,16 +54,16 @@ public sealed class LinearizerTests
         [.. Enumerable.Range(1, 70).Select(at => Write(at, at, Never)), Read(0, 100, 101)]));
 
     [Fact]
-    public void It_answers_as_trying_every_order_does() => Any.Array[1, 6].Sample(
+    public void It_answers_as_trying_every_order_does() => Any.Array[1, 6].Seeded().Sample(
         steps => Assert.Equal(IsSoundByTryingAll(steps), Linearizer.Judge(steps) is Linearity.Sound),
         iter: 20_000);
 
     [Fact]
-    public void What_really_happened_in_some_order_is_sound() => Happened.Sample(
+    public void What_really_happened_in_some_order_is_sound() => Happened.Seeded().Sample(
         steps => Assert.IsType<Linearity.Sound>(Linearizer.Judge(steps)), iter: 500);
 
     [Fact]
-    public void A_read_of_what_was_overwritten_before_it_began_is_caught() => Happened.Sample(
+    public void A_read_of_what_was_overwritten_before_it_began_is_caught() => Happened.Seeded().Sample(
         steps =>
         {
             // After everything: two values that no other step knows, and then a read of the first.

@@ -60,7 +60,7 @@ public sealed class RegisterCheckTests
 
     [Fact]
     public void The_evidence_is_never_sound_itself() => Gen.Select(Gen.Int[0, 3], Gen.Int[0, 3], Gen.Int[0, 40], Gen.Int[1, 12], Gen.Int[0, 9])
-        .Array[3, 12].Sample(
+        .Array[3, 12].Seeded().Sample(
             made =>
             {
                 List<Operation> operations = [.. made.Select((each, at) => Made(at, each))];

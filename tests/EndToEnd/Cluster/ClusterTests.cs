@@ -1,12 +1,5 @@
 namespace RaftCluster.Tests.EndToEnd.Cluster;
 
-/// <summary>Classes that start clusters and run one after the other, beside all others.</summary>
-[CollectionDefinition(Name)]
-public sealed class ClusterCollection
-{
-    public const string Name = "clusters of processes";
-}
-
 /// <summary>A test with a cluster of its own; when it fails, the nodes' logs come with it.</summary>
 public abstract class ClusterTests : IAsyncLifetime
 {

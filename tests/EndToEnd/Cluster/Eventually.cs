@@ -8,8 +8,6 @@ internal static class Eventually
     /// <summary>No bound is shorter, whatever the caller thinks of this machine: a good one takes none of it, and a busy one may take much.</summary>
     private static readonly TimeSpan Least = TimeSpan.FromMinutes(4);
 
-    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(25);
-
     /// <summary>Asks until there is an answer.</summary>
     /// <param name="what">What is waited for: the message when it does not come.</param>
     /// <param name="within">The bound.</param>
@@ -33,7 +31,9 @@ internal static class Eventually
                 Assert.Fail($"not within {within.TotalSeconds} s: {what}{(otherwise is null ? "" : $"; instead: {otherwise()}")}");
             }
 
-            await Task.Delay(Pause, TestContext.Current.CancellationToken);
+            // A long wait asks less often: each answer takes the processor from what is waited for.
+            var pause = Math.Clamp(Stopwatch.GetElapsedTime(begun).TotalMilliseconds / 16, 10, 250);
+            await Task.Delay(TimeSpan.FromMilliseconds(pause), TestContext.Current.CancellationToken);
         }
     }
 

@@ -60,8 +60,6 @@ internal sealed class NodeProcess(NodeSettings settings) : IAsyncDisposable
             start.Environment.Remove(name);
         }
 
-        // Most nodes live for seconds: what is compiled ahead is compiled anew only where it is called very often. The number is hexadecimal.
-        start.Environment["DOTNET_TC_CallCountThreshold"] = "1000";
         foreach (var (name, value) in environment)
         {
             start.Environment[name] = value;

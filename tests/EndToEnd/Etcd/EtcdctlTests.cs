@@ -39,7 +39,8 @@ public sealed class EtcdctlTests(SharedCluster shared) : SharedClusterTests(shar
         Assert.Contains("revoked", await RunAsync($"lease revoke {lease}"), StringComparison.Ordinal);
         Assert.Equal("", await RunAsync("get leased"));
         Assert.Equal("held\n", await RunAsync("lock jobs echo held"));
-        Assert.Equal("me", (await Tool.HearAsync(_program, Arguments("elect leader me"), 2))[1]);
+        // The killed candidate stays elected for a minute, so each run has an election of its own.
+        Assert.Equal("me", (await Tool.HearAsync(_program, Arguments($"elect leader-{lease} me"), 2))[1]);
     }
 
     private async Task LookAfterAsync()

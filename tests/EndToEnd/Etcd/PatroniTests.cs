@@ -26,6 +26,7 @@ public sealed class PatroniTests : ClusterTests
         await leader.KillAsync();
         await Cluster.LeaderAsync();
         await primary.QueryAsync("INSERT INTO written VALUES ('without our leader')");
+        await Eventually.HoldsAsync("the replica has the table", _bound, async () => await replica.QueryAsync("SELECT to_regclass('written')") == "written", replica.Tail);
         await Eventually.HoldsAsync("the replica has both rows", _bound, async () => await replica.QueryAsync("SELECT count(*) FROM written") == "2");
 
         await primary.KillAsync();
@@ -91,7 +92,7 @@ internal sealed class PatroniNode : IAsyncDisposable
             restapi: {listen: "127.0.0.1:{{ports[1]}}", connect_address: "127.0.0.1:{{ports[1]}}"}
             etcd3: {hosts: "{{string.Join(',', etcd)}}"}
             bootstrap:
-              dcs: {ttl: 20, loop_wait: 1, retry_timeout: 5, postgresql: {parameters: {shared_buffers: 16MB, max_connections: 20} } }
+              dcs: {ttl: 20, loop_wait: 1, retry_timeout: 9, postgresql: {parameters: {shared_buffers: 16MB, max_connections: 20} } }
               initdb: [encoding: UTF8, auth: trust, no-sync]
               pg_hba: [local all all trust, host all all 127.0.0.1/32 trust, host replication all 127.0.0.1/32 trust]
             postgresql:
@@ -123,9 +124,9 @@ internal sealed class PatroniNode : IAsyncDisposable
             using var answer = await _http.GetAsync("/patroni", TestContext.Current.CancellationToken);
             var state = JsonDocument.Parse(await answer.Content.ReadAsStringAsync(TestContext.Current.CancellationToken)).RootElement;
             return (
-                state.GetProperty("role").GetString()!,
+                state.TryGetProperty("role", out var role) ? $"{role}" : "",
                 state.GetProperty("state").GetString()!,
-                state.TryGetProperty("timeline", out var timeline) ? timeline.GetInt32() : 1);
+                state.TryGetProperty("timeline", out var timeline) && timeline.ValueKind == JsonValueKind.Number ? timeline.GetInt32() : 1);
         }
         catch (HttpRequestException)
         {

@@ -16,7 +16,7 @@ public sealed class TracingTests
     {
         await using var collector = await Collector.StartAsync(HttpProtocols.Http1);
         await using var cluster = await TestCluster.StartAsync(
-            3, "--election-timeout", "600ms", "--otlp-endpoint", collector.Url, "--otlp-protocol", "http", "--log-level", "debug", "--log-format", "json");
+            3, "--election-timeout", "5s", "--otlp-endpoint", collector.Url, "--otlp-protocol", "http", "--log-level", "debug", "--log-format", "json");
         var leader = await cluster.LeaderAsync();
         var follower = cluster.Nodes.First(node => node != leader);
         var bystander = cluster.Nodes.First(node => node != leader && node != follower);
@@ -49,7 +49,7 @@ public sealed class TracingTests
     [Fact]
     public async Task A_refusal_names_its_trace_and_an_administrators_action_is_in_the_audit_logs_of_both_nodes()
     {
-        await using var cluster = await TestCluster.StartAsync(3, "--election-timeout", "600ms");
+        await using var cluster = await TestCluster.StartAsync(3, "--election-timeout", "5s");
         var leader = await cluster.LeaderAsync();
         var (follower, other) = (cluster.Nodes.First(node => node != leader), cluster.Nodes.Last(node => node != leader));
 
@@ -89,7 +89,7 @@ public sealed class TracingTests
         Assert.Equal("applied", Text((await LinesAsync(follower, moveTrace))[1], "outcome"));
 
         // How each node is configured stands at the beginning.
-        Assert.All(cluster.Nodes, node => Assert.Equal("600ms", Audit(node)[0].GetProperty("options").GetProperty("election-timeout").GetString()));
+        Assert.All(cluster.Nodes, node => Assert.Equal("5s", Audit(node)[0].GetProperty("options").GetProperty("election-timeout").GetString()));
     }
 
     [Fact]

@@ -8,6 +8,12 @@ namespace RaftCluster.Tests.EndToEnd.Writing;
 /// </summary>
 internal sealed class Writers : IAsyncDisposable
 {
+    /// <summary>
+    /// So many writes go on at full speed after the progress that a test waited for, and meet the fault that it brings next. Later ones
+    /// trickle, and leave the processors to the node that starts.
+    /// </summary>
+    private const int Surplus = 150;
+
     /// <summary>What a client does before it tries another node, so that a cluster without a leader isn't drowned in attempts.</summary>
     private static readonly TimeSpan AfterRefusal = TimeSpan.FromMilliseconds(20);
 
@@ -17,11 +23,14 @@ internal sealed class Writers : IAsyncDisposable
     private readonly string _prefix;
     private readonly CancellationTokenSource _end = new();
     private readonly Task[] _clients;
+    private readonly TimeSpan _trickle;
+    private long _wanted;
 
     private Writers(TestCluster cluster, Ledger ledger, string prefix, int count)
     {
         _cluster = cluster;
         _prefix = prefix;
+        _trickle = TimeSpan.FromMilliseconds(15 * count);
         Ledger = ledger;
         _clients = [.. Enumerable.Range(0, count).Select(number => Task.Run(() => WriteAsync(number)))];
     }
@@ -40,6 +49,7 @@ internal sealed class Writers : IAsyncDisposable
     public Task ProgressAsync(int more)
     {
         var wanted = Ledger.Acknowledged + more;
+        Volatile.Write(ref _wanted, wanted);
         return Eventually.HoldsAsync(
             $"{more} more acknowledged writes",
             ProgressBound,
@@ -73,6 +83,10 @@ internal sealed class Writers : IAsyncDisposable
             if (result is WriteResult.Refused)
             {
                 await Task.Delay(AfterRefusal, CancellationToken.None);
+            }
+            else if (Ledger.Acknowledged > Volatile.Read(ref _wanted) + Surplus)
+            {
+                await Task.Delay(_trickle, CancellationToken.None);
             }
         }
     }

@@ -36,10 +36,9 @@ public sealed class IncrementTests : IDisposable
     [Fact]
     public void A_copy_and_its_increments_are_equal_to_the_store_in_every_byte() =>
         Gen.Select(Encoded.Array[1, 3].Array[0, 60], Encoded.Array[1, 3].Array[0, 60], Encoded.Array[1, 3].Array[0, 20])
-            .Sample(
+            .Seeded().Sample(
                 (before, between, after) => Task.Run(() => CompareAsync(before, between, after)).GetAwaiter().GetResult(),
-                iter: 12,
-                threads: 1);
+                iter: 12);
 
     [Fact]
     public async Task An_increment_is_applied_up_to_a_revision_inside_it()

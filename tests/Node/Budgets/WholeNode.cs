@@ -11,7 +11,7 @@ using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Host;
 using RaftCluster.Node.Leases;
 using RaftCluster.Tests.Node.Http;
-using RaftCluster.Tests.Node.Log;
+using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.Node.Budgets;
 

@@ -21,7 +21,7 @@ public sealed class InterestsTests
         _filter.Array[0, 30],
         Gen.Int[0, 29].Array[0, 10],
         Gen.Select(Gen.OneOf("kv", "k", "other"), _key, Gen.OneOf(ChangeOperation.Insert, ChangeOperation.Delete)).Array[1, 20])
-        .Sample((filters, leavers, changes) =>
+        .Seeded().Sample((filters, leavers, changes) =>
         {
             var interests = new Interests();
             var readers = filters.Select(filter => new Subscriber(filter)).ToList();

@@ -68,7 +68,7 @@ public sealed class SubscriberTests
 
     /// <summary>Marks and takes in any order, few and many: nothing that is marked is left out.</summary>
     [Fact]
-    public void Nothing_is_left_out() => Gen.Select(Gen.Bool, Gen.Int[1, 5]).Array[1, 200].Sample(steps =>
+    public void Nothing_is_left_out() => Gen.Select(Gen.Bool, Gen.Int[1, 5]).Array[1, 200].Seeded().Sample(steps =>
     {
         var reader = new Subscriber(new ChangeFilter());
         reader.Begin(1);

@@ -13,7 +13,7 @@ public sealed class FrameTests
                 .ToArray());
 
     [Fact]
-    public void Entries_come_out_as_they_went_in() => Entries.Sample(entries =>
+    public void Entries_come_out_as_they_went_in() => Entries.Seeded().Sample(entries =>
     {
         var previous = entries.Length > 0 ? entries[0].Index - 1 : 7;
         var frame = Write(new AppendRequest(12, previous, 11, 5, new StateAt(4, UInt128.MaxValue - 3), entries));
@@ -97,7 +97,7 @@ public sealed class FrameTests
 
     [Fact]
     public void Votes_and_answers_come_out_as_they_went_in() =>
-        Gen.Select(Gen.Enum<VoteKind>(), Gen.Long, Gen.Long, Gen.Long).Sample((kind, term, lastIndex, lastTerm) =>
+        Gen.Select(Gen.Enum<VoteKind>(), Gen.Long, Gen.Long, Gen.Long).Seeded().Sample((kind, term, lastIndex, lastTerm) =>
         {
             var vote = new VoteRequest(kind, term, lastIndex, lastTerm);
             Assert.Equal(vote, Frame.ReadVote(Frame.Vote(vote).AsSpan(Frame.HeadLength)));
@@ -105,7 +105,7 @@ public sealed class FrameTests
 
     [Fact]
     public void An_answer_tells_the_room_on_the_disk() =>
-        Gen.Select(Gen.Long[0, 99], Gen.Long[0, 1L << 40], Gen.Bool).Sample((term, free, low) =>
+        Gen.Select(Gen.Long[0, 99], Gen.Long[0, 1L << 40], Gen.Bool).Seeded().Sample((term, free, low) =>
         {
             var reply = new AppendReply(term, 7, 2, free, low);
             Assert.Equal(reply, Frame.ReadAppendReply(Frame.AppendReply(reply).AsMemory(Frame.HeadLength)));

@@ -26,7 +26,7 @@ internal sealed class TestCluster : IAsyncDisposable
     /// </summary>
     public static readonly TimeSpan ElectionTimeout = TimeSpan.FromSeconds(2);
 
-    private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("raft-consensus-");
+    private readonly DirectoryInfo _folder = MemoryFolders.Create("raft-consensus-");
     private readonly ConcurrentDictionary<string, RunningNode> _running = [];
 
     private TestCluster(int nodes) => Members =

@@ -24,12 +24,12 @@ public sealed class SessionTokenTests
     }
 
     [Fact]
-    public void Every_token_reads_back() => _tokens.Sample(token =>
+    public void Every_token_reads_back() => _tokens.Seeded().Sample(token =>
         SessionToken.TryParse(token.ToString(), out var read) && read == token && token.ToString().Length == SessionToken.TextLength);
 
     [Fact]
     public void One_wrong_character_is_noticed_wherever_it_is() =>
-        Gen.Select(_tokens, Gen.Int[0, SessionToken.TextLength - 1], Gen.Char["ABYZabyz0189-_+/= \n%"]).Sample((token, at, letter) =>
+        Gen.Select(_tokens, Gen.Int[0, SessionToken.TextLength - 1], Gen.Char["ABYZabyz0189-_+/= \n%"]).Seeded().Sample((token, at, letter) =>
         {
             var text = token.ToString();
             var damaged = text[..at] + letter + text[(at + 1)..];
@@ -38,7 +38,7 @@ public sealed class SessionTokenTests
 
     [Fact]
     public void Anything_else_is_no_token() =>
-        Gen.String.Sample(text => !SessionToken.TryParse(text, out _));
+        Gen.String.Seeded().Sample(text => !SessionToken.TryParse(text, out _));
 
     [Theory]
     [InlineData("")]

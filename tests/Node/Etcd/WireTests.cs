@@ -20,7 +20,7 @@ public sealed class WireTests
     private static readonly MessageRoom _room = new(1 << 20);
 
     [Fact]
-    public void Messages_come_out_however_they_are_cut() => Gen.Select(_puts.Array[0, 5], Gen.Int[1, 50]).Sample(
+    public void Messages_come_out_however_they_are_cut() => Gen.Select(_puts.Array[0, 5], Gen.Int[1, 50]).Seeded().Sample(
         (sent, length) =>
         {
             byte[] stream = [.. sent.SelectMany(put => GrpcFrames.Frame(put.ToByteArray()))];
@@ -32,7 +32,7 @@ public sealed class WireTests
 
     [Fact]
     public void A_damaged_stream_ends_with_messages_or_a_refusal() => Gen.Select(
-        _puts.Array[1, 3], Gen.Select(Gen.Int[0, int.MaxValue], Gen.Byte).Array[1, 4], Gen.Int[0, 10], Gen.Int[1, 50]).Sample(
+        _puts.Array[1, 3], Gen.Select(Gen.Int[0, int.MaxValue], Gen.Byte).Array[1, 4], Gen.Int[0, 10], Gen.Int[1, 50]).Seeded().Sample(
         (sent, damage, lost, length) =>
         {
             byte[] stream = [.. sent.SelectMany(put => GrpcFrames.Frame(put.ToByteArray()))];
@@ -61,7 +61,7 @@ public sealed class WireTests
         }));
 
     [Fact]
-    public void Any_text_is_a_message_or_refused() => _json.Sample(
+    public void Any_text_is_a_message_or_refused() => _json.Seeded().Sample(
         text =>
         {
             var http = new DefaultHttpContext { Request = { Body = new MemoryStream(Encoding.UTF8.GetBytes(text)) } };

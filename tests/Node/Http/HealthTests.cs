@@ -1,4 +1,5 @@
 using RaftCluster.Node.Supervision;
+using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Leases;
 
 namespace RaftCluster.Tests.Node.Http;
@@ -51,7 +52,7 @@ public sealed class HealthTests
             node.Store,
             () =>
             {
-                tries++;
+                Interlocked.Increment(ref tries);
                 moves.Wait(TestContext.Current.CancellationToken);
                 return null;
             },
@@ -59,6 +60,7 @@ public sealed class HealthTests
         { TimeLimit = TimeSpan.FromMilliseconds(1) };
 
         Assert.Null(Store());
+        await Eventually.HoldsAsync("the disk is tried", () => Volatile.Read(ref tries) > 0);
         time.Advance(Health.HangsAfter);
         Assert.Equal("the disk has not answered for 3 s", Store());
         time.Advance(Health.HangsAfter);
@@ -66,7 +68,7 @@ public sealed class HealthTests
         Assert.Equal(1, tries);
 
         moves.Set();
-        Assert.True(SpinWait.SpinUntil(() => Store() is null, TimeSpan.FromSeconds(30)));
+        await Eventually.HoldsAsync("the disk answers", () => Store() is null);
 
         string? Store() => Assert.Single(health.Checks(), check => check.Name == "store").Wrong;
     }

@@ -17,14 +17,14 @@ public sealed class PageTokenTests
     }
 
     [Fact]
-    public void Every_token_reads_back() => _tokens.Sample(token =>
+    public void Every_token_reads_back() => _tokens.Seeded().Sample(token =>
         PageToken.TryParse(token.ToString(), out var read)
         && (read.Revision, read.Query) == (token.Revision, token.Query)
         && read.Key.Span.SequenceEqual(token.Key.Span));
 
     [Fact]
     public void One_wrong_character_is_noticed_wherever_it_is() =>
-        Gen.Select(_tokens, Gen.Int[0, 2000], Gen.Char["ABYZabyz0189-_+/= \n%"]).Sample((token, place, letter) =>
+        Gen.Select(_tokens, Gen.Int[0, 2000], Gen.Char["ABYZabyz0189-_+/= \n%"]).Seeded().Sample((token, place, letter) =>
         {
             var text = token.ToString();
             var at = place % text.Length;
@@ -33,5 +33,5 @@ public sealed class PageTokenTests
         });
 
     [Fact]
-    public void Anything_else_is_no_token() => Gen.String.Sample(text => !PageToken.TryParse(text, out _));
+    public void Anything_else_is_no_token() => Gen.String.Seeded().Sample(text => !PageToken.TryParse(text, out _));
 }

@@ -32,8 +32,8 @@ public sealed class TableModelTests
     {
         await using var node = await TestNode.LeaderAsync();
         var tables = 0;
-        await Gen.Select(_columns, _step.Array[1, 25]).SampleAsync(
-            async (columns, steps) => await RunAsync(node, $"t{tables++}", columns, steps), iter: 60, threads: 1);
+        await Gen.Select(_columns, _step.Array[1, 25]).Seeded().SampleAsync(
+            async (columns, steps) => await RunAsync(node, $"t{tables++}", columns, steps), iter: 60);
     }
 
     private static async Task RunAsync(TestNode node, string table, List<ModelColumn> columns, object[] steps)

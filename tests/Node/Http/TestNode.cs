@@ -109,6 +109,8 @@ internal sealed class TestNode : IAsyncDisposable
             Peer = self.Peer,
             Members = members,
             ClusterId = ClusterId,
+            // Longer than this machine may stand still.
+            Wait = TimeSpan.FromSeconds(30),
         };
         options = change?.Invoke(options) ?? options;
         var folder = new TemporaryFolder();

@@ -23,7 +23,7 @@ public sealed class TransactionModelTests
     public async Task Transactions_do_what_a_plain_model_does()
     {
         await using var node = await TestNode.LeaderAsync();
-        await _transaction.Array[1, 12].SampleAsync(
+        await _transaction.Array[1, 12].Seeded().SampleAsync(
             async transactions =>
             {
                 await node.SendAsync("DELETE", "/v1/kv?prefix=&all=true");
@@ -33,8 +33,7 @@ public sealed class TransactionModelTests
                     await CompareAsync(node, model, conditions, then, otherwise);
                 }
             },
-            iter: 60,
-            threads: 1);
+            iter: 60);
     }
 
     private static async Task CompareAsync(

@@ -20,7 +20,7 @@ public sealed class LeaderlessRowsTests
         await using var copies = TestCopies.Start(3);
         var written = Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("42", "1"));
         Assert.Equal((1, true), (written.Row.Version, written.Copies.Having >= 2));
-        Assert.All(copies.Nodes, node => Assert.Equal("1", node.ValueAsync("42").GetAwaiter().GetResult()));
+        await Assert.AllAsync(copies.Nodes, async node => Assert.Equal("1", await node.ValueAsync("42")));
 
         var again = Assert.IsType<RowOutcome.Written>(await copies[2].PutAsync("42", "2"));
         Assert.Equal((2, written.Row.Revision), (again.Row.Version, again.Row.Created));

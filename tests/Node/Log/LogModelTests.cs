@@ -11,7 +11,7 @@ public sealed class LogModelTests
 
     [Fact]
     public async Task Any_operations_leave_what_a_list_would_hold()
-        => await _step.Array[1, 40].SampleAsync(RunAsync, iter: 400, threads: 1);
+        => await _step.Array[1, 40].Seeded().SampleAsync(RunAsync, iter: 400);
 
     private static async Task RunAsync((int What, int A, int B, int C)[] steps)
     {

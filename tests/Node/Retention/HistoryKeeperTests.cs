@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node.Retention;
 using RaftCluster.StateMachine.Storage;
+using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.StateMachine;
 using static RaftCluster.Tests.StateMachine.Entries;
@@ -18,11 +19,11 @@ public sealed class HistoryKeeperTests
             await node.PutAsync("a", $"{value}");
         }
 
-        using var time = new QuickTime();
+        var time = new QuickTime();
         await using var keeper = new HistoryRetention(
             new RetentionPolicy(null, 3), 1000, node.Consensus, node.Store, time, NullLogger.Instance);
 
-        await UntilAsync(() => keeper.Swept == 7);
+        await Eventually.HoldsAsync("the history is swept", () => keeper.Swept == 7);
         Assert.Equal(7, node.Store.Oldest());
         Assert.Equal(0, node.Store.SweepHistory(1000, TestContext.Current.CancellationToken));
         Assert.Equal("7", node.Store.Value("a", 8));
@@ -40,7 +41,7 @@ public sealed class HistoryKeeperTests
             await leader.PutAsync("a", $"{value}");
         }
 
-        using var time = new QuickTime();
+        var time = new QuickTime();
         await using var keeper = new HistoryRetention(
             new RetentionPolicy(null, 3), 1000, follower.Consensus, follower.Store, time, NullLogger.Instance);
 
@@ -48,47 +49,42 @@ public sealed class HistoryKeeperTests
         Assert.Equal(0, follower.Store.Oldest());
         Assert.Equal(10, leader.Consensus.Proposed);
     }
-
-    private static async Task UntilAsync(Func<bool> condition)
-    {
-        while (!condition())
-        {
-            await Task.Yield();
-            TestContext.Current.CancellationToken.ThrowIfCancellationRequested();
-        }
-    }
 }
 
 /// <summary>A clock whose periodic timers tick as fast as they are waited for.</summary>
-internal class QuickTime : TimeProvider, IDisposable
+internal class QuickTime : TimeProvider
 {
-    private readonly SemaphoreSlim _ticks = new(0);
+    private static readonly TimeSpan _tick = TimeSpan.FromMilliseconds(5);
+
+    private int _ticks;
 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
         period == Timeout.InfiniteTimeSpan
             ? base.CreateTimer(callback, state, dueTime, period)
-            : base.CreateTimer(
+            : new SteadyTimer(base.CreateTimer(
                 at =>
                 {
                     callback(at);
-                    _ticks.Release();
+                    Interlocked.Increment(ref _ticks);
                 },
                 state,
-                TimeSpan.FromMilliseconds(5),
-                TimeSpan.FromMilliseconds(5));
+                _tick,
+                _tick));
 
-    public void Dispose()
+    public Task TicksAsync(int count)
     {
-        GC.SuppressFinalize(this);
-        _ticks.Dispose();
+        var wanted = Volatile.Read(ref _ticks) + count;
+        return Eventually.HoldsAsync($"{count} more ticks", () => Volatile.Read(ref _ticks) >= wanted);
     }
 
-    public async Task TicksAsync(int count)
+    /// <summary>Stays quick when its owner sets another period.</summary>
+    private sealed class SteadyTimer(ITimer timer) : ITimer
     {
-        for (var tick = 0; tick < count; tick++)
-        {
-            await _ticks.WaitAsync(TestContext.Current.CancellationToken);
-        }
+        public bool Change(TimeSpan dueTime, TimeSpan period) => true;
+
+        public void Dispose() => timer.Dispose();
+
+        public ValueTask DisposeAsync() => timer.DisposeAsync();
     }
 }
 

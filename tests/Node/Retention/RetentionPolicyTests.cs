@@ -34,7 +34,7 @@ public sealed class RetentionPolicyTests
     [Fact]
     public void AMomentWithinTheBoundReadsWhatStoodThen() => Gen
         .Select(Gen.Int[1, 50].Array[1, 40], Gen.Int[0, 2500], Gen.Int[0, 2500], Gen.Int[0, 45])
-        .Sample((gaps, age, now, oldest) =>
+        .Seeded().Sample((gaps, age, now, oldest) =>
         {
             var times = new List<int> { 0 };
             times.AddRange(gaps.Select(gap => times[^1] + gap));

@@ -49,7 +49,7 @@ public sealed class CopyFormatTests
     }
 
     [Fact]
-    public void Merging_records_is_the_same_in_any_order_and_grouping() => AnyVersion.Array[3].Sample(static versions =>
+    public void Merging_records_is_the_same_in_any_order_and_grouping() => AnyVersion.Array[3].Seeded().Sample(static versions =>
     {
         var (a, b, c) = (CopyRecord.Encode(versions[0]), CopyRecord.Encode(versions[1]), CopyRecord.Encode(versions[2]));
         Assert.Equal(CopyRecord.Merge(a, b).ToArray(), CopyRecord.Merge(b, a).ToArray());
@@ -57,7 +57,7 @@ public sealed class CopyFormatTests
     });
 
     [Fact]
-    public void What_adds_nothing_leaves_the_record_itself() => AnyVersion.Array[1, 3].Sample(static versions =>
+    public void What_adds_nothing_leaves_the_record_itself() => AnyVersion.Array[1, 3].Seeded().Sample(static versions =>
     {
         ReadOnlyMemory<byte> record = CopyRecord.Encode(RowVersions.Of(Seen.Nothing, versions.DistinctBy(version => version.Stamp)));
         Assert.True(CopyRecord.Merge(record, record.ToArray()).Equals(record));
@@ -65,7 +65,7 @@ public sealed class CopyFormatTests
     });
 
     [Fact]
-    public void Any_bytes_are_read_or_noticed_and_nothing_worse() => Gen.Byte.Array[0, 60].Sample(
+    public void Any_bytes_are_read_or_noticed_and_nothing_worse() => Gen.Byte.Array[0, 60].Seeded().Sample(
         static bytes =>
         {
             if (bytes.Length > 1)

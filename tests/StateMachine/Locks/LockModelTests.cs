@@ -39,7 +39,7 @@ public sealed class LockModelTests
         (1, Gen.Const((Step)new Step.Restart())));
 
     [Fact]
-    public void Every_history_comes_out_as_the_model_says() => Steps.Array[1, 60].Sample(steps =>
+    public void Every_history_comes_out_as_the_model_says() => Steps.Array[1, 60].Seeded().Sample(steps =>
     {
         using var folder = new TemporaryFolder();
         using var run = new Run(Path.Combine(folder.Path, "rows"));

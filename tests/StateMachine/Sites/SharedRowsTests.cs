@@ -21,7 +21,7 @@ public sealed class SharedRowsTests
     [InlineData("newest")]
     [InlineData("record")]
     [InlineData("merge")]
-    public void All_sites_end_with_the_same_rows(string rule) => _story.Sample(
+    public void All_sites_end_with_the_same_rows(string rule) => _story.Seeded().Sample(
         story =>
         {
             using var folder = new TemporaryFolder();

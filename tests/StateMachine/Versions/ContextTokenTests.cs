@@ -10,14 +10,14 @@ public sealed class ContextTokenTests
 
     [Fact]
     public void What_is_written_is_read_again() => Gen.Select(AnySeen, Gen.Byte.Array[0, 20])
-        .Sample((seen, place) => Assert.Equal(seen, ContextToken.Read(ContextToken.Write(seen, place), place)));
+        .Seeded().Sample((seen, place) => Assert.Equal(seen, ContextToken.Read(ContextToken.Write(seen, place), place)));
 
     [Fact]
     public void A_token_of_another_row_is_none() =>
         Assert.Null(ContextToken.Read(ContextToken.Write(Seen.Of([(1, 2)]), "a"u8), "b"u8));
 
     [Fact]
-    public void Whatever_else_is_sent_is_none() => Gen.Select(AnySeen, Gen.Int[0, 1000], Gen.Char.AlphaNumeric).Sample((seen, at, letter) =>
+    public void Whatever_else_is_sent_is_none() => Gen.Select(AnySeen, Gen.Int[0, 1000], Gen.Char.AlphaNumeric).Seeded().Sample((seen, at, letter) =>
     {
         var token = ContextToken.Write(seen, "a"u8).ToCharArray();
         at %= token.Length;

@@ -24,7 +24,7 @@ public sealed class MergedRowTests
         Gen.Select(Gen.Int[0, Writers - 1], Gen.Int[0, 7], Gen.Int[0, Writers - 1], Gen.Int[0, 3]).Array[1, 30];
 
     [Fact]
-    public void Order_grouping_and_repetition_do_not_matter() => _steps.Sample(static steps =>
+    public void Order_grouping_and_repetition_do_not_matter() => _steps.Seeded().Sample(static steps =>
     {
         var rows = Run(steps);
         var merged = rows[0].Merge(rows[1]).Merge(rows[2]);
@@ -34,7 +34,7 @@ public sealed class MergedRowTests
     });
 
     [Fact]
-    public void What_is_written_is_read_again() => _steps.Sample(static steps => Assert.All(
+    public void What_is_written_is_read_again() => _steps.Seeded().Sample(static steps => Assert.All(
         Run(steps).Where(row => row.Seen.Origins.Length > 0),
         row => Same(row, CopyRecord.Read(CopyRecord.Encode(RowVersions.Of(row))).Merged!)));
 

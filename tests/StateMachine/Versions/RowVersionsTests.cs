@@ -24,21 +24,21 @@ public sealed class RowVersionsTests
     }
 
     [Fact]
-    public void The_order_of_merging_does_not_matter() => Steps.Sample(static steps =>
+    public void The_order_of_merging_does_not_matter() => Steps.Seeded().Sample(static steps =>
     {
         var rows = Run(steps);
         Same(rows[0].Merge(rows[1]), rows[1].Merge(rows[0]));
     });
 
     [Fact]
-    public void The_grouping_of_merging_does_not_matter() => Steps.Sample(static steps =>
+    public void The_grouping_of_merging_does_not_matter() => Steps.Seeded().Sample(static steps =>
     {
         var rows = Run(steps);
         Same(rows[0].Merge(rows[1]).Merge(rows[2]), rows[0].Merge(rows[1].Merge(rows[2])));
     });
 
     [Fact]
-    public void Merging_again_changes_nothing() => Steps.Sample(static steps =>
+    public void Merging_again_changes_nothing() => Steps.Seeded().Sample(static steps =>
     {
         var rows = Run(steps);
         var merged = rows[0].Merge(rows[1]);
@@ -48,7 +48,7 @@ public sealed class RowVersionsTests
     });
 
     [Fact]
-    public void A_version_is_gone_only_when_a_writer_had_seen_it() => Steps.Sample(static steps =>
+    public void A_version_is_gone_only_when_a_writer_had_seen_it() => Steps.Seeded().Sample(static steps =>
     {
         var (all, replaced) = (new HashSet<Stamp>(), new HashSet<Stamp>());
         var rows = Run(steps, all, replaced);

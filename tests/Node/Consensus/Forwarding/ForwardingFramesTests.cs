@@ -31,7 +31,7 @@ public sealed class ForwardingFramesTests
         Gen.String[Gen.Char.AlphaNumeric, 0, 20].Select(why => new Proposal.Unknown(why)));
 
     [Fact]
-    public void Proposals_come_out_as_they_went_in() => _parcels.Array[1, 6].Sample(batches =>
+    public void Proposals_come_out_as_they_went_in() => _parcels.Array[1, 6].Seeded().Sample(batches =>
     {
         var read = ForwardingFrames.ReadPropose(Write(batches));
         Assert.Equal(batches.Length, read.Length);
@@ -43,7 +43,7 @@ public sealed class ForwardingFramesTests
     });
 
     [Fact]
-    public void Proposals_that_were_changed_on_their_way_are_refused() => Gen.Select(_parcels.Array[1, 3], Gen.Int[0, int.MaxValue]).Sample((batches, where) =>
+    public void Proposals_that_were_changed_on_their_way_are_refused() => Gen.Select(_parcels.Array[1, 3], Gen.Int[0, int.MaxValue]).Seeded().Sample((batches, where) =>
     {
         var frame = Write(batches).ToArray();
         frame[where % frame.Length] ^= 4;
@@ -51,7 +51,7 @@ public sealed class ForwardingFramesTests
     });
 
     [Fact]
-    public void Answers_come_out_as_they_went_in() => _answers.Array[1, 5].Array[1, 5].Sample(answers =>
+    public void Answers_come_out_as_they_went_in() => _answers.Array[1, 5].Array[1, 5].Seeded().Sample(answers =>
     {
         ProposalBatch[] batches = [.. answers.Select(batch => new ProposalBatch(new ReadOnlyMemory<byte>[batch.Length], default))];
         Proposal[]?[] some = [.. answers.Select((batch, at) => at == 1 ? null : batch)];

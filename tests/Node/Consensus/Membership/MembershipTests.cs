@@ -90,6 +90,7 @@ public sealed class MembershipTests
         var proposal = await leader.ProposeAsync(TestCluster.Put("a", "2"), Durability.Quorum, expiry.Token);
         Assert.True(proposal is Proposal.Unknown or Proposal.NotLeader, $"{proposal}");
         Assert.Null(await leader.ConfirmLeadershipAsync(expiry.Token));
+        await UntilAsync(() => leader.Status.Role != Role.Leader, "the leader steps down");
         Assert.All(cluster.Nodes, node => Assert.NotEqual(Role.Leader, node.Status.Role));
         Assert.All(["n4", "n5", leader.Status.Self.Id], id => Assert.Equal(revision, cluster.Rows(id).Applied.Revision));
     }

@@ -77,6 +77,7 @@ public sealed class LostDiskTests : IDisposable
         var leader = (await cluster.LeaderAsync(Cancellation)).Status.Self.Id;
         string[] others = [.. cluster.Running.Where(id => id != leader)];
         var (lost, late) = (others[0], others[1]);
+        await cluster[late].WaitForAppliedAsync(1, Cancellation);
         await cluster.StopAsync(late);
         var written = Assert.IsType<Proposal.Done>(await cluster[leader].ProposeAsync(TestCluster.Put("precious", "1"), Durability.Quorum, Cancellation));
         await cluster.StopAsync(lost);

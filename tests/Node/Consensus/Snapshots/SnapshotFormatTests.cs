@@ -67,7 +67,7 @@ public sealed class SnapshotFormatTests
 
     [Fact]
     public void A_chunk_comes_out_as_it_went_in_and_any_bit_changed_on_its_way_is_noticed() =>
-        Gen.Select(Gen.Byte.Array[0, 60], Gen.Int[0, 9], Gen.Long[0, 1L << 40], Gen.Long[1, 99]).Sample((content, file, offset, term) =>
+        Gen.Select(Gen.Byte.Array[0, 60], Gen.Int[0, 9], Gen.Long[0, 1L << 40], Gen.Long[1, 99]).Seeded().Sample((content, file, offset, term) =>
         {
             var frame = Frame.ChunkFor(content.Length, out var bytes);
             content.CopyTo(bytes);

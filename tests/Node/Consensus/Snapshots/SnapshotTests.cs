@@ -97,7 +97,10 @@ public sealed class SnapshotTests
         var leader = await cluster.LeaderAsync(Cancellation);
         var late = Other(cluster, leader);
         await cluster.StopAsync(late);
-        var revision = await WriteUntilCutAsync(leader, 1);
+
+        // Each cut leaves a file of rows, so another long one follows the first.
+        await WriteUntilCutAsync(leader, 1);
+        var revision = await WriteUntilCutAsync(leader, leader.Status.FirstIndex);
         await cluster.StartAsync(late);
         await UntilAsync(() => Files(cluster, late) > 0, "a whole file of the snapshot is there");
         await cluster.StopAsync(late);
@@ -204,13 +207,9 @@ public sealed class SnapshotTests
 
     private static async Task<long> WriteUntilCutAsync(ConsensusNode leader, long first)
     {
-        var revision = 0L;
-        while (leader.Status.FirstIndex <= first)
-        {
-            Assert.True(revision < 1000, "256 MiB were written and the log was not cut");
-            revision = await WriteAsync(leader, 8, revision, 256 << 10);
-        }
-
+        // Four segments, however fast the machine is: the size of a snapshot decides how long its transfer takes.
+        var revision = await WriteAsync(leader, 16, 0, 256 << 10);
+        await UntilAsync(() => leader.Status.FirstIndex > first, "the log is cut");
         return revision;
     }
 

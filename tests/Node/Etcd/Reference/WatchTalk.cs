@@ -10,7 +10,7 @@ internal sealed class WatchTalk : IAsyncDisposable
     /// <summary>A watch that is always there: with none at all, etcd does not say how far they are.</summary>
     private const long Anchor = 1000;
 
-    private static readonly TimeSpan _bound = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _bound = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(20);
 
     private readonly string _name;

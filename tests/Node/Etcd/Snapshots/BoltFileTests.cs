@@ -9,7 +9,7 @@ public sealed class BoltFileTests
     [Fact]
     public void Every_row_is_found_in_its_bucket_whatever_its_size() => Gen
         .Select(Gen.Frequency((8, Gen.Int[0, 300]), (1, Gen.Int[0, 20_000])).Array[0, 2_000], Gen.Int[0, 3])
-        .Sample((lengths, few) =>
+        .Seeded().Sample((lengths, few) =>
         {
             var rows = lengths.Select((length, at) => new BoltRow(Key(at), Value(at, length))).ToList();
             Check([new BoltBucket("a", rows), new BoltBucket("b", rows.Take(few).ToList()), new BoltBucket("c", [])]);

@@ -9,7 +9,7 @@ public sealed class SortedRecordsTests
     [Fact]
     public void Records_come_in_the_order_of_their_numbers_however_little_memory_there_is() => Gen
         .Select(Gen.Select(Gen.Long[1, 50], Gen.Frequency((9, Gen.Int[1, 40]), (1, Gen.Int[1, 300_000]))).Array[0, 300], Gen.Int[1, 100_000])
-        .Sample((records, most) =>
+        .Seeded().Sample((records, most) =>
         {
             using var folder = new TemporaryFolder();
             using var sorted = new SortedRecords(folder.Path, most, static _ => true);

@@ -1,0 +1,21 @@
+using System.Runtime.CompilerServices;
+
+namespace RaftCluster.Tests;
+
+/// <summary>The tests start hundreds of nodes and tools that live for seconds. These inherit settings with which the runtime warms up cheaply.</summary>
+internal static class ShortLivedProcesses
+{
+    [ModuleInitializer]
+    internal static void Tune()
+    {
+        // A method is compiled anew only when it is called very often. The number is hexadecimal.
+        Environment.SetEnvironmentVariable("DOTNET_TC_CallCountThreshold", "1000");
+        Environment.SetEnvironmentVariable("DOTNET_TieredPGO", "0");
+
+        // The runtime would map each new piece of code twice.
+        Environment.SetEnvironmentVariable("DOTNET_EnableWriteXorExecute", "0");
+
+        // A thread that spins for work takes the processor from another process that has some.
+        Environment.SetEnvironmentVariable("DOTNET_ThreadPool_UnfairSemaphoreSpinLimit", "0");
+    }
+}
