@@ -16,7 +16,6 @@ public sealed class NodeSpaceTests : IAsyncDisposable
     public ValueTask DisposeAsync()
     {
         _folder.Dispose();
-        _time.Dispose();
         return default;
     }
 

@@ -55,7 +55,7 @@ internal sealed class Load : IAsyncDisposable
         {
             if (cluster.Nodes.FirstOrDefault(node => node.Leadership.Role == Role.Leader) is not { } leader)
             {
-                await Task.Yield();
+                await Task.Delay(1, CancellationToken.None);
                 continue;
             }
 
@@ -71,7 +71,7 @@ internal sealed class Load : IAsyncDisposable
                     Interlocked.Increment(ref _unknown);
                     break;
                 default:
-                    await Task.Yield();
+                    await Task.Delay(1, CancellationToken.None);
                     break;
             }
         }
