@@ -86,7 +86,7 @@ internal static class RangeSpec
             CommonSpec.TableName,
             InQuery(
                 "where",
-                ArrayOf(Text.Examples("age:gt:30")).AtMost(16),
+                ArrayOf(Text.Examples("age:gt:30")).AtMost(RangeParameters.MostFilters),
                 "A filter on a column, column:op:value, op being eq, ne, lt, le, gt or ge; may be stated again and again, "
                 + "and all must hold. The column decides what the value is: text for strings, JSON for others; null is null "
                 + "and text in double quotes is a string everywhere; where any type may stand, what is no JSON is text."),

@@ -13,7 +13,7 @@ namespace RaftCluster.Node.Http;
 internal static class TableSpec
 {
     private static readonly Schema _column = Named("Column", ObjectOf(
-        Required("name", Text, "1 to 128 bytes, without colons and control characters."),
+        Required("name", Text, $"1 to {Column.LongestName} bytes, without colons and control characters."),
         Required("type", Words(ColumnTypes.Names)),
         Optional("nullable", Bool.Default(false), "Whether a row may have no value in it."),
         Optional(
@@ -64,7 +64,7 @@ internal static class TableSpec
             + "The longest beginning counts; the empty one is for all other keys."),
         Optional(
             "sites",
-            ArrayOf(Text).Between(2, 8),
+            ArrayOf(Text).Between(2, SitesDefinition.Most),
             "The clusters that share the table: each writes it, and has what the "
             + "others write. Every one of them must have the same definition.")));
 

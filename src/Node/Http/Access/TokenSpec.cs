@@ -30,7 +30,7 @@ internal static class TokenSpec
 
     private static readonly Schema _newToken = Named("NewToken", ObjectOf(
         Required("role", _role),
-        Optional("on", _scopes.Between(1, 64)),
+        Optional("on", _scopes.Between(1, TokenPut.MostScopes)),
         Optional(
             "sha256",
             Hex(64),

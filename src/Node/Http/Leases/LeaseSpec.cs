@@ -1,3 +1,4 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Http.OpenApi;
 using RaftCluster.StateMachine.Leases;
 using static RaftCluster.Node.Api.ProblemCode;
@@ -32,7 +33,7 @@ internal static class LeaseSpec
         Optional("owner", Text),
         Required("rows", ArrayOf(ObjectOf(Required("table", Text), Required("key", Text), CommonSpec.Key64))),
         Required("locks", ArrayOf(Text)),
-        Required("more", Bool, "Whether there are more than the 1,000 that are listed.")));
+        Required("more", Bool, $"Whether there are more than the {LeaseRequests.MostRows:N0} that are listed.")));
 
     private static readonly Schema _leaseEnded = Named("LeaseEnded", ObjectOf(
         Required("revision", Long),

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Http.OpenApi;
 using RaftCluster.Node.Tables;
@@ -63,7 +64,7 @@ internal static class LockSpec
         [
             InQuery("prefix", Text, "Only names that begin so."),
             InQuery("start", Text, "From this name on: next of the page before."),
-            InQuery("limit", Int.Between(1, 1000).Default(1000), "How many at most."),
+            InQuery("limit", Int.Between(1, ReadLocks.MostAtOnce).Default(ReadLocks.MostAtOnce), "How many at most."),
             .. RequestHeaders.OfReads,
         ],
         Responses = [new(200, "A page of locks.", Body.Json(_lockList))],
@@ -109,7 +110,7 @@ internal static class LockSpec
                 "guard",
                 ArrayOf(Text),
                 "Keys that begin with this can be written only with the fence of this lock's "
-                + "present holder, until the guard is dropped; may be stated up to 16 times."),
+                + $"present holder, until the guard is dropped; may be stated up to {LockRequests.MostGuards} times."),
             InQuery("guard-table", Text.Default(TableNames.KeyValue), "The table of those keys."),
             .. RequestHeaders.OfWrites,
         ],

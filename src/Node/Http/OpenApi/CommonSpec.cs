@@ -1,3 +1,5 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Configuration;
 using RaftCluster.StateMachine;
 using static RaftCluster.Node.Api.ProblemCode;
 using static RaftCluster.Node.Http.OpenApi.Parameter;
@@ -9,7 +11,7 @@ namespace RaftCluster.Node.Http.OpenApi;
 /// <summary>Describes the parameters, bodies and answers that several resources share.</summary>
 internal static class CommonSpec
 {
-    public static readonly string TtlRange = "100ms to 24h";
+    public static readonly string TtlRange = $"{Duration.Format(LeaseChecks.ShortestTtl)} to {Duration.Format(LeaseChecks.LongestTtl)}";
 
     public static readonly Parameter TableName = InPath(
         "table",

@@ -75,7 +75,7 @@ internal static class RequestHeaders
 
     public static readonly Parameter IdempotencyKey = Term(
         HeaderNames.IdempotencyKey,
-        Text.Matching("^[ -~]+$").Between(1, 128),
+        Text.Matching("^[ -~]+$").Between(1, CallerTerms.LongestIdempotencyKey),
         "A name for this write, of ASCII: its outcome is kept with the rows, also a refusal, and the same "
         + "write sent again is answered with it (Raft-Replayed: true), whoever leads by then (a repeated "
         + "request for a lock gets the lock's present state); another write under the same name is 422. Kept "

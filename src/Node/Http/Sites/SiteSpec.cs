@@ -38,7 +38,7 @@ internal static class SiteSpec
         Optional("unlinked", ArrayOf(Text), "Sites that tables are shared with, and that are not linked.")));
 
     private static readonly Schema _newSite = Named("NewSite", OneOf(
-        ObjectOf(Required("urls", ArrayOf(Url).Between(1, 16), "The HTTP APIs of its nodes.")).Closed(),
+        ObjectOf(Required("urls", ArrayOf(Url).Between(1, SitePut.MostUrls), "The HTTP APIs of its nodes.")).Closed(),
         ObjectOf(Required("own", Exactly(true), "This cluster is called so.")).Closed()));
 
     public static EndpointSpec List() => new("listSites", "The clusters that share tables with this one, and how far each has been heard.")

@@ -18,7 +18,7 @@ internal static class TransactionSpec
         Optional("table", Text.Default(TableNames.KeyValue)),
         Optional("key", Text),
         _key64,
-        Optional("op", Words("eq", "ne", "lt", "le", "gt", "ge").Default("eq")),
+        Optional("op", Words(Where.Operators).Default("eq")),
         Optional("revision", Long),
         Optional("version", Long),
         Optional("created", Long),
