@@ -56,7 +56,7 @@ public sealed class AuditLogTests : IDisposable
     }
 
     [Fact]
-    public async Task What_a_crash_left_of_a_line_stays_by_itself()
+    public async Task Line_torn_by_a_crash_stays_on_a_line_of_its_own()
     {
         await System.IO.File.WriteAllTextAsync(File, "{\"phase\":\"requ", TestContext.Current.CancellationToken);
         using var log = new AuditLog(File, 1 << 20, "n1", TimeProvider.System);
@@ -72,7 +72,7 @@ public sealed class AuditLogTests : IDisposable
     [InlineData("PUT", "/v1/tables/t", "{}")]
     [InlineData("POST", "/v1/members", """{"id":"n9","url":"http://127.0.0.1:9","peer":"127.0.0.1:10"}""")]
     [InlineData("GET", "/v1/snapshot", null)]
-    public async Task What_can_not_be_written_is_refused_and_not_done(string verb, string path, string? body)
+    public async Task Action_that_cannot_be_audited_is_refused_and_not_done(string verb, string path, string? body)
     {
         Assert.SkipUnless(System.IO.File.Exists("/dev/full"), "needs a disk that is always full");
         using var full = new AuditLog("/dev/full", 1 << 20, "n1", TimeProvider.System);

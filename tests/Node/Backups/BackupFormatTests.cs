@@ -20,7 +20,7 @@ public sealed class BackupFormatTests : IDisposable
     public async Task An_increment_has_the_bytes_of_format_1() => Golden.Matches("increment-1.hex", await IncrementAsync());
 
     [Fact]
-    public async Task What_was_written_comes_out()
+    public async Task Written_backup_is_read_back()
     {
         using var reader = BackupReader.Open(new MemoryStream(await FullAsync()), "b");
         var files = new Dictionary<string, MemoryStream>();

@@ -115,7 +115,7 @@ public sealed class DataFolderTests : IDisposable
     }
 
     [Fact]
-    public void What_was_not_stated_is_as_the_folder_has_it_and_addresses_may_change()
+    public void Unstated_options_come_from_the_folder_and_addresses_may_change()
     {
         Open(Identity());
         Assert.Null(DataFolder.Open(Data, out var folder));

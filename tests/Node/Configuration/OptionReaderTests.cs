@@ -226,7 +226,7 @@ public sealed class OptionReaderTests
     }
 
     [Fact]
-    public void Nothing_is_called_missing_that_may_be_in_a_file_that_can_not_be_read()
+    public void Option_is_not_called_missing_when_its_file_is_unreadable()
     {
         using var file = new TestFile("node: n1");
 

@@ -44,7 +44,7 @@ public sealed class ConnectionPlacesTests
     }
 
     [Fact]
-    public async Task Who_works_stays_and_new_ones_are_refused_when_all_do()
+    public async Task Busy_connections_stay_and_new_ones_are_refused_when_all_are_busy()
     {
         var time = new ManualTime();
         var places = new ConnectionPlaces("http", 2, time, NullLogger.Instance);

@@ -43,7 +43,7 @@ public sealed class ApplyLoopTests
     }
 
     [Fact]
-    public async Task What_nobody_waits_for_is_applied_by_the_thread_that_gives_way()
+    public async Task Entry_without_a_waiter_is_applied_at_low_priority()
     {
         await using var follower = new Follower();
         follower.Commit(1);
@@ -53,7 +53,7 @@ public sealed class ApplyLoopTests
     }
 
     [Fact]
-    public async Task What_somebody_waits_for_is_applied_like_anything_else()
+    public async Task Entry_with_a_waiter_is_applied_at_normal_priority()
     {
         await using var follower = new Follower();
         follower.Machine.Go();
@@ -65,7 +65,7 @@ public sealed class ApplyLoopTests
     }
 
     [Fact]
-    public async Task Who_begins_to_wait_has_the_rest_applied_like_anything_else()
+    public async Task New_waiter_has_the_remaining_entries_applied_at_normal_priority()
     {
         await using var follower = new Follower();
         follower.Commit(3);
@@ -90,7 +90,7 @@ public sealed class ApplyLoopTests
     }
 
     [Fact]
-    public async Task Nothing_is_left_over_whoever_waits_meanwhile()
+    public async Task All_entries_are_applied_while_waiters_come_and_go()
     {
         await using var follower = new Follower(entries: 3000);
         follower.Machine.Go();

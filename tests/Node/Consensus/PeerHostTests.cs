@@ -45,7 +45,7 @@ public sealed class PeerHostTests : IDisposable
     }
 
     [Fact]
-    public async Task Who_was_found_once_is_found_without_a_name_server()
+    public async Task Host_resolved_once_is_found_without_a_name_server()
     {
         Listen(_first);
         var host = Host();

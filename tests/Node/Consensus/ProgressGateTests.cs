@@ -7,7 +7,7 @@ public sealed class ProgressGateTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public void What_is_reached_already_needs_no_wait()
+    public void Wait_for_a_reached_index_ends_at_once()
     {
         var gate = new ProgressGate(5);
         Assert.True(gate.WaitAsync(5, Cancellation).AsTask().IsCompletedSuccessfully);
@@ -29,7 +29,7 @@ public sealed class ProgressGateTests
     }
 
     [Fact]
-    public async Task Who_gives_up_is_told_so_and_disturbs_nobody()
+    public async Task Cancelled_wait_throws_and_leaves_other_waiters_alone()
     {
         var gate = new ProgressGate(0);
         using var expiry = new CancellationTokenSource();
@@ -60,7 +60,7 @@ public sealed class ProgressGateTests
     }
 
     [Fact]
-    public async Task Nobody_is_missed_when_many_wait_while_it_advances()
+    public async Task Advancing_gate_wakes_all_of_many_waiters()
     {
         var gate = new ProgressGate(0);
         var waits = Enumerable.Range(0, 8).Select(worker => Task.Run(

@@ -7,7 +7,7 @@ public sealed class SharedRoundTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Who_comes_during_a_round_waits_for_the_next_one()
+    public async Task Caller_during_a_round_waits_for_the_next_round()
     {
         var rounds = new Queue<TaskCompletionSource<long?>>([new(), new()]);
         var begun = 0;

@@ -50,7 +50,7 @@ public sealed class StateComparisonTests
     }
 
     [Fact]
-    public void What_is_too_long_ago_is_not_compared_with_another_entry()
+    public void State_hash_that_is_too_old_is_not_compared_with_another_entry()
     {
         for (var index = 1; index <= 5000; index++)
         {

@@ -6,7 +6,7 @@ namespace RaftCluster.Tests.Node.Consistency;
 public sealed class FreshnessTests
 {
     [Fact]
-    public void Nothing_is_known_before_the_first_proof() => Assert.Null(new Freshness(new TestClock()).Staleness);
+    public void Staleness_is_unknown_before_the_first_read_index() => Assert.Null(new Freshness(new TestClock()).Staleness);
 
     [Fact]
     public void It_counts_from_when_the_newest_proof_began()

@@ -38,7 +38,7 @@ public sealed class ElectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Who_goes_away_while_it_waits_leaves_neither_a_row_nor_a_lease()
+    public async Task Waiter_that_leaves_has_neither_a_row_nor_a_lease_afterwards()
     {
         await CallAsync("lock/lock", new { name = Of("jobs"), lease = await LeaseAsync(255) });
         using (var expiry = new CancellationTokenSource())
@@ -55,7 +55,7 @@ public sealed class ElectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Who_loses_its_lease_while_it_waits_never_holds_the_lock()
+    public async Task Waiter_that_loses_its_lease_never_holds_the_lock()
     {
         var (first, second) = (await LeaseAsync(1), await LeaseAsync(2));
         await CallAsync("lock/lock", new { name = Of("jobs"), lease = first });

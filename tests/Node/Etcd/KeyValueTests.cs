@@ -58,7 +58,7 @@ public sealed class KeyValueTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task What_was_there_before_comes_with_a_put_and_a_delete()
+    public async Task Put_and_delete_return_the_previous_value()
     {
         Assert.Null((await _client.CallAsync<PutResponse>("KV/Put", new PutRequest { Key = Text("a"), Value = Text("1"), PrevKv = true })).PrevKv);
         var put = await _client.CallAsync<PutResponse>("KV/Put", new PutRequest { Key = Text("a"), Value = Text("2"), PrevKv = true });

@@ -266,7 +266,7 @@ public sealed partial class AccessTests : IDisposable
     }
 
     [Fact]
-    public async Task Who_makes_the_secret_sends_its_hash_alone()
+    public async Task Token_with_a_secret_of_the_client_is_made_from_its_hash()
     {
         await using var node = await TestNode.LeaderAsync(Asking);
         var hash = Convert.ToHexStringLower(TokenRow.HashOf("a-secret-of-my-own"));

@@ -66,7 +66,7 @@ public sealed class BatchTests
 
     [Theory]
     [MemberData(nameof(Refused))]
-    public async Task What_is_refused_is_told_beside_what_is_done(string item, int status, string code, string? field)
+    public async Task Batch_reports_refused_items_beside_applied_ones(string item, int status, string code, string? field)
     {
         await using var node = await SomeRowsAsync();
         Assert.Equal(200, (await node.SendAsync("PUT", "/v1/locks/l?ttl=1h&owner=me&guard=g/", null)).Status);
@@ -86,7 +86,7 @@ public sealed class BatchTests
     }
 
     [Fact]
-    public async Task What_can_not_be_understood_is_refused_whole()
+    public async Task Malformed_batch_is_refused_whole()
     {
         await using var node = await SomeRowsAsync();
 

@@ -64,7 +64,7 @@ public sealed class BrowserGuardTests
     [InlineData("raftcluster", false, true)]
     [InlineData("raftcluster", true, true)]
     [InlineData("raftcluster.evil.example", true, false)]
-    public void Who_listens_for_others_does_not_know_all_its_names(string host, bool isLocal, bool isAnswered)
+    public void Node_that_listens_for_other_hosts_takes_unknown_host_names(string host, bool isLocal, bool isAnswered)
     {
         var request = new Microsoft.AspNetCore.Http.DefaultHttpContext().Request;
         request.Headers.Host = host;

@@ -61,7 +61,7 @@ public sealed class ClusterSurveyTests
     }
 
     [Fact]
-    public async Task Who_answers_at_a_members_address_and_is_another_is_not_shown_as_that_member()
+    public async Task Stranger_at_the_address_of_a_member_is_not_shown_as_that_member()
     {
         await using var stranger = await TestNode.LeaderAsync();
         var self = TestNode.Members(1)[0];

@@ -3,7 +3,7 @@ namespace RaftCluster.Tests.Node.Http;
 public sealed class CompactTests
 {
     [Fact]
-    public async Task What_is_older_is_gone_and_what_is_current_stays()
+    public async Task Compaction_drops_older_history_and_keeps_current_rows()
     {
         await using var node = await TestNode.LeaderAsync();
         await node.PutAsync("a", "1");
@@ -35,7 +35,7 @@ public sealed class CompactTests
     }
 
     [Fact]
-    public async Task What_is_older_than_an_age_is_gone()
+    public async Task Compaction_by_age_drops_older_history()
     {
         await using var node = await TestNode.LeaderAsync();
         await node.PutAsync("a", "1");
@@ -80,7 +80,7 @@ public sealed class CompactTests
     [InlineData("""{"revision":1.5}""", "revision")]
     [InlineData("""{"revision":3}""", "revision")]
     [InlineData("""{"revision":1,"keep":2}""", "keep")]
-    public async Task What_is_wrong_is_named_and_drops_nothing(string body, string field)
+    public async Task Malformed_compaction_is_refused_by_name_and_drops_nothing(string body, string field)
     {
         await using var node = await TestNode.LeaderAsync();
         await node.PutAsync("a", "1");

@@ -61,7 +61,7 @@ public sealed class DiskFullTests
     }
 
     [Theory, MemberData(nameof(Shrinking))]
-    public async Task What_makes_room_goes_on(string verb, string target, string? body)
+    public async Task Write_that_makes_room_succeeds_on_a_full_disk(string verb, string target, string? body)
     {
         var volume = new TestVolume(1 << 30, 1 << 30);
         await using var node = await StartAsync(volume, reserve: 1 << 29);
@@ -111,7 +111,7 @@ public sealed class DiskFullTests
     }
 
     [Fact]
-    public async Task What_was_done_under_a_key_before_is_still_told()
+    public async Task Kept_outcome_is_replayed_on_a_full_disk()
     {
         var volume = new TestVolume(100_000, Enough);
         await using var node = await StartAsync(volume);

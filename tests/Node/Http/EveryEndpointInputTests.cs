@@ -235,7 +235,7 @@ public sealed class EveryEndpointInputTests
     }
 
     [Fact]
-    public async Task What_can_not_be_asked_together_is_refused_by_the_name_of_one()
+    public async Task Conflicting_inputs_are_refused_by_the_name_of_one()
     {
         await using var node = await FilledAsync();
         foreach (var (verb, target, headers, body, field) in _together)
@@ -245,7 +245,7 @@ public sealed class EveryEndpointInputTests
     }
 
     [Fact]
-    public void Nothing_is_written_down_for_what_is_not_there()
+    public void Samples_name_only_existing_parameters_and_operations()
     {
         var known = Operations.SelectMany(operation => Parameters(operation.Data, operation.Data[(operation.Data.IndexOf(' ') + 1)..]))
             .Select(parameter => $"{parameter.Place} {parameter.Name}")

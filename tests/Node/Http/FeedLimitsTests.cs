@@ -37,7 +37,7 @@ public sealed class FeedLimitsTests
     }
 
     [Fact]
-    public async Task What_was_compacted_is_gone_and_the_rest_is_whole()
+    public async Task Feed_after_a_compaction_lacks_only_the_compacted_changes()
     {
         await using var node = await TestNode.LeaderAsync();
         for (var value = 1; value <= 5; value++)

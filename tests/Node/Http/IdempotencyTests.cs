@@ -44,7 +44,7 @@ public sealed class IdempotencyTests
 
     /// <summary>Two requests that XxHash128 can't tell apart: made for it, in less than a second.</summary>
     [Fact]
-    public async Task Nobody_can_make_a_request_that_is_taken_for_another()
+    public async Task Crafted_request_is_not_taken_for_another_under_the_same_key()
     {
         static byte[] Body(int before, string hex) => [.. Enumerable.Repeat((byte)'x', before), .. Convert.FromHexString(hex), .. Enumerable.Repeat((byte)'x', 192)];
         var one = Body(237, "b6840b5eccff722134d8ca0af743248e0a4b4a55813a264ca5c4d56891c300cb5e9709721b532ea3711411d5a20df94ef458935aa9deacd8c52d72b6e39c343f"
@@ -121,7 +121,7 @@ public sealed class IdempotencyTests
     [InlineData("/v1/kv/%61?ttl=1h&wait=20s")]
     [InlineData("/v1/kv/a?wait=19s&ttl=1h")]
     [InlineData("/v1/kv/a?ttl=1h&durability=all")]
-    public async Task What_does_not_change_what_is_done_may_differ(string target)
+    public async Task Retry_may_differ_in_terms_that_do_not_change_its_effect(string target)
     {
         await using var node = await TestNode.LeaderAsync();
         await node.SendAsync("PUT", "/v1/kv/a?ttl=1h", "v", Key);
@@ -170,7 +170,7 @@ public sealed class IdempotencyTests
     }
 
     [Fact]
-    public async Task What_was_refused_for_its_form_is_not_kept()
+    public async Task Malformed_request_is_not_kept_under_its_key()
     {
         await using var node = await TestNode.LeaderAsync();
         Assert.Equal("table-absent", (await node.SendAsync("PUT", "/v1/tables/t/rows/a", "{}", Key)).Code);

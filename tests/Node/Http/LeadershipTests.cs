@@ -23,7 +23,7 @@ public sealed class LeadershipTests
     }
 
     [Fact]
-    public async Task Who_leads_already_is_done_with()
+    public async Task Transfer_to_the_current_leader_succeeds_at_once()
     {
         var (leader, follower) = await TestNode.PairAsync();
         await using var first = leader;
@@ -71,7 +71,7 @@ public sealed class LeadershipTests
     }
 
     [Fact]
-    public async Task Who_became_a_member_later_is_known()
+    public async Task Leadership_request_knows_a_member_that_joined_later()
     {
         var (leader, follower) = await TestNode.PairAsync();
         await using var first = leader;

@@ -43,7 +43,7 @@ public sealed class LeaseTests
 
     [Theory]
     [MemberData(nameof(Malformed))]
-    public async Task What_is_wrong_is_refused_by_name_and_nothing_changes(
+    public async Task Malformed_lease_request_is_refused_by_name_and_changes_nothing(
         string verb, string target, string? body, string[] headers, string field)
     {
         await using var node = await TestNode.LeaderAsync();

@@ -9,7 +9,7 @@ public sealed class LockQueueTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Who_waits_is_served_in_the_order_they_came()
+    public async Task Lock_waiters_are_served_in_order_of_arrival()
     {
         await using var node = await TestNode.LeaderAsync();
         await AcquireAsync(node, "x");
@@ -42,7 +42,7 @@ public sealed class LockQueueTests
     }
 
     [Fact]
-    public async Task Who_waits_at_a_node_that_stops_is_told_and_keeps_the_place()
+    public async Task Waiter_at_a_stopping_node_is_told_and_keeps_its_place()
     {
         await using var node = await TestNode.LeaderAsync();
         await AcquireAsync(node, "x");
@@ -96,7 +96,7 @@ public sealed class LockQueueTests
     }
 
     [Fact]
-    public async Task What_a_client_that_left_was_given_passes_on()
+    public async Task Lock_given_to_a_client_that_left_passes_on()
     {
         await using var node = await TestNode.LeaderAsync();
         await AcquireAsync(node, "x");
@@ -113,7 +113,7 @@ public sealed class LockQueueTests
     }
 
     [Fact]
-    public async Task Who_asks_again_under_the_same_name_has_the_place_that_it_had()
+    public async Task Waiter_that_asks_again_under_its_name_keeps_its_place()
     {
         await using var node = await TestNode.LeaderAsync();
         await AcquireAsync(node, "x");

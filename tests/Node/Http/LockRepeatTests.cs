@@ -49,7 +49,7 @@ public sealed class LockRepeatTests
     [Theory]
     [InlineData("/v1/locks/a?owner=y")]
     [InlineData("/v1/locks/a?owner=y&wait=30ms")]
-    public async Task Who_was_refused_has_the_lock_under_the_same_key_once_it_is_free(string target)
+    public async Task Refused_lock_request_succeeds_under_its_key_once_the_lock_is_free(string target)
     {
         await using var node = await TestNode.LeaderAsync();
         await AcquireAsync(node, "x");
@@ -97,7 +97,7 @@ public sealed class LockRepeatTests
     }
 
     [Fact]
-    public async Task Who_asks_again_with_another_time_is_told_the_one_that_holds()
+    public async Task Lock_request_repeated_with_another_ttl_is_told_the_valid_one()
     {
         await using var node = await TestNode.LeaderAsync();
         Assert.Equal("30s", Text(await node.SendAsync("PUT", "/v1/locks/a?owner=x&ttl=30s"), "ttl"));

@@ -44,7 +44,7 @@ public sealed class LockTests
 
     [Theory]
     [MemberData(nameof(Malformed))]
-    public async Task What_is_wrong_is_refused_by_name_and_nothing_changes(string verb, string target, string[] headers, string field)
+    public async Task Malformed_lock_request_is_refused_by_name_and_changes_nothing(string verb, string target, string[] headers, string field)
     {
         await using var node = await TestNode.LeaderAsync();
         await AcquireAsync(node, "x");
@@ -139,7 +139,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public async Task What_a_lock_guards_only_its_holder_writes_until_the_guard_is_dropped()
+    public async Task Guarded_keys_are_written_only_by_the_holder_until_the_guard_drops()
     {
         await using var node = await TestNode.LeaderAsync();
         await node.PutAsync("jobs/1", "old");
@@ -173,7 +173,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public async Task Who_writes_a_guarded_key_without_a_fence_is_told_what_guards_it_and_how_to_go_on()
+    public async Task Write_of_a_guarded_key_without_a_fence_is_told_the_lock_and_a_remedy()
     {
         await using var node = await TestNode.LeaderAsync();
         var held = await node.SendAsync("PUT", "/v1/locks/a%2Fb?owner=x&guard=jobs/");
@@ -192,7 +192,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public async Task Who_names_no_owner_is_given_a_name_and_finds_its_place_by_its_key()
+    public async Task Lock_request_without_an_owner_gets_one_and_finds_its_place_by_key()
     {
         await using var node = await TestNode.LeaderAsync();
         var named = await node.SendAsync("PUT", "/v1/locks/a");

@@ -13,7 +13,7 @@ public sealed class MembersTests
     [InlineData("POST", "/v1/members/n1", 405, "method-not-allowed")]
     [InlineData("GET", "/v1/members/n1", 405, "method-not-allowed")]
     [InlineData("DELETE", "/v1/member/n1", 404, "no-such-resource")]
-    public async Task What_is_no_such_resource_or_verb_is_told_and_changes_nothing(string verb, string target, int status, string code)
+    public async Task Unknown_member_resource_or_verb_is_refused_and_changes_nothing(string verb, string target, int status, string code)
     {
         await using var node = await TestNode.LeaderAsync();
         node.Consensus.AnswerToChange = change => throw new InvalidOperationException($"asked for {change}");
@@ -159,7 +159,7 @@ public sealed class MembersTests
     [InlineData("POST", "/v1/members", """{"id":null,"url":"http://127.0.0.1:1","peer":"127.0.0.1:2"}""", "id")]
     [InlineData("POST", "/v1/members", """{"id":"","url":"http://127.0.0.1:1","peer":"127.0.0.1:2"}""", "id")]
     [InlineData("POST", "/v1/members", """{"id":"n9","url":"http://127.0.0.1","peer":"127.0.0.1:0"}""", "peer")]
-    public async Task What_is_malformed_is_named(string verb, string target, string? body, string field)
+    public async Task Malformed_member_request_is_refused_by_name(string verb, string target, string? body, string field)
     {
         await using var node = await TestNode.LeaderAsync();
         node.Consensus.AnswerToChange = change => throw new InvalidOperationException($"asked for {change}");

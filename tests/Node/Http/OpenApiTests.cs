@@ -104,7 +104,7 @@ public sealed class OpenApiTests
     }
 
     [Fact]
-    public async Task What_a_problem_points_at_is_there()
+    public async Task Page_that_a_problem_points_at_exists()
     {
         await using var node = await TestNode.LeaderAsync();
         foreach (var code in Enum.GetValues<ProblemCode>())

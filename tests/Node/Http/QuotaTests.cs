@@ -16,7 +16,7 @@ public sealed class QuotaTests
     };
 
     [Theory, MemberData(nameof(TooMuch))]
-    public async Task What_is_too_much_is_refused_by_name_and_nothing_changes(string verb, string target, string body)
+    public async Task Write_beyond_the_quota_is_refused_by_name_and_changes_nothing(string verb, string target, string body)
     {
         await using var node = await StartAsync("""{"columns":[{"name":"n","type":"number"}],"maxRows":2}""");
         var revision = node.Store.Applied.Revision;
@@ -30,7 +30,7 @@ public sealed class QuotaTests
     }
 
     [Fact]
-    public async Task What_stays_within_it_or_makes_room_goes()
+    public async Task Write_that_fits_the_quota_or_makes_room_succeeds()
     {
         await using var node = await StartAsync("""{"columns":[{"name":"n","type":"number"}],"maxRows":2,"maxBytes":100}""");
 

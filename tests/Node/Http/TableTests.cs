@@ -43,7 +43,7 @@ public sealed class TableTests
     }
 
     [Fact]
-    public async Task What_is_read_can_be_put_again()
+    public async Task Definition_that_was_read_can_be_put_again()
     {
         await using var node = await TestNode.LeaderAsync();
         await node.SendAsync("PUT", "/v1/tables/t", """

@@ -101,7 +101,7 @@ public sealed class TargetTests
     [InlineData("GET /v1/kv/a HTTP/1.1\r\nHost: x\r\nRaft-Wait : 5s\r\n\r\n", 400)]
     [InlineData("GET /v1/kv/a HTTP/1.1\r\n\r\n", 400)]
     [InlineData("PRI * HTTP/1.1\r\nHost: x\r\n\r\n", 405)]
-    public async Task What_is_no_request_of_HTTP_is_refused(string request, int status)
+    public async Task Request_that_is_not_HTTP_is_refused(string request, int status)
     {
         await using var node = await TestNode.LeaderAsync();
 

@@ -76,7 +76,7 @@ public sealed class TransactionReadTests
     }
 
     [Fact]
-    public async Task What_answers_with_too_much_is_refused_by_its_place()
+    public async Task Read_with_too_large_a_result_is_refused_by_its_place()
     {
         await using var node = await TestNode.LeaderAsync();
         await node.PutAsync("big", new string('x', 1 << 20));

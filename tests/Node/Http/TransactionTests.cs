@@ -99,7 +99,7 @@ public sealed class TransactionTests
     }
 
     [Fact]
-    public async Task Nothing_at_all_is_a_transaction_too()
+    public async Task Empty_transaction_is_accepted()
     {
         await using var node = await SomeRowsAsync();
 
@@ -118,7 +118,7 @@ public sealed class TransactionTests
 
     [Theory]
     [MemberData(nameof(Failures))]
-    public async Task What_fails_takes_everything_with_it_and_names_the_operation(string operation, int status, string code)
+    public async Task Failed_operation_undoes_the_transaction_and_is_named(string operation, int status, string code)
     {
         await using var node = await SomeRowsAsync();
         await node.SendAsync("PATCH", "/v1/tables/t/rows/r", """{"o":"text"}""", "Content-Type: application/json");
@@ -264,7 +264,7 @@ public sealed class TransactionTests
 
     [Theory]
     [MemberData(nameof(Malformed))]
-    public async Task What_is_wrong_is_named_by_its_place_and_nothing_changes(string transaction, string field)
+    public async Task Malformed_transaction_is_refused_by_place_and_changes_nothing(string transaction, string field)
     {
         await using var node = await SomeRowsAsync();
         await node.SendAsync("PUT", "/v1/tables/f", "{}");

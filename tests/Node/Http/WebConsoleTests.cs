@@ -82,7 +82,7 @@ public sealed partial class WebConsoleTests
     [InlineData("/ui/site/app.js")]
     [InlineData("/ui/app%2ejs")]
     [InlineData("/uix")]
-    public async Task What_is_no_file_of_it_is_not_there(string target)
+    public async Task Unknown_console_file_is_not_found(string target)
     {
         await using var node = await TestNode.LeaderAsync();
         var answer = await RawAsync(node, target);
@@ -91,7 +91,7 @@ public sealed partial class WebConsoleTests
     }
 
     [Fact]
-    public async Task Nothing_can_be_written_there()
+    public async Task Write_to_the_console_is_refused()
     {
         await using var node = await TestNode.LeaderAsync();
         var answer = await node.SendAsync("PUT", "/ui/app.js", "x");

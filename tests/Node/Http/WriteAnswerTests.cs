@@ -19,7 +19,7 @@ public sealed class WriteAnswerTests
     }
 
     [Fact]
-    public async Task What_not_all_members_can_apply_yet_is_refused_for_now()
+    public async Task Write_that_some_members_cannot_apply_is_refused_for_now()
     {
         await using var node = await TestNode.LeaderAsync();
         node.Consensus.Answer = _ => new Proposal.TooNew(3, 2);

@@ -35,7 +35,7 @@ public sealed class TombstoneSweepTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Nothing_is_forgotten_while_a_member_is_away(bool hasVote)
+    public async Task Tombstones_stay_while_a_member_is_away(bool hasVote)
     {
         await using var copies = TestCopies.Start(3);
         var keys = Enumerable.Range(0, 12).Select(key => $"{key}").ToList();

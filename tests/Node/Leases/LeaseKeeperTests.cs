@@ -75,7 +75,7 @@ public sealed class LeaseKeeperTests
     }
 
     [Fact]
-    public async Task Who_does_not_lead_ends_nothing_and_keeps_nothing_alive()
+    public async Task Follower_neither_ends_leases_nor_keeps_them_alive()
     {
         await using var leader = await Leader.StartAsync();
         var id = await leader.GrantAsync();

@@ -78,7 +78,7 @@ public sealed class LogConcurrencyTests : IDisposable
     }
 
     [Fact]
-    public async Task Whoever_waits_for_an_entry_that_is_cut_off_is_told_so_and_the_others_are_not()
+    public async Task Truncation_fails_only_the_waiters_of_removed_entries()
     {
         await using var log = Open(memoryBytes: 1000);
         var (kept, cut) = (0, 0);
@@ -120,7 +120,7 @@ public sealed class LogConcurrencyTests : IDisposable
     }
 
     [Fact]
-    public async Task Who_brings_entries_while_others_are_written_goes_on_on_the_thread_that_writes_and_who_only_waits_elsewhere()
+    public async Task Appender_resumes_on_the_writing_thread_and_a_mere_waiter_elsewhere()
     {
         using var entered = new SemaphoreSlim(0);
         using var proceed = new SemaphoreSlim(0);

@@ -23,7 +23,7 @@ public sealed class SegmentedLogTests : IDisposable
     }
 
     [Fact]
-    public async Task What_was_appended_is_read_again_from_memory_and_from_the_disk()
+    public async Task Appended_entries_are_read_back_from_memory_and_disk()
     {
         await using (var log = Open())
         {

@@ -22,7 +22,7 @@ public sealed class VoteStoreTests : IDisposable
     }
 
     [Fact]
-    public void What_was_saved_is_read_again()
+    public void Saved_vote_is_read_back()
     {
         using (var store = Open())
         {

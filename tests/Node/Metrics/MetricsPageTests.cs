@@ -29,7 +29,7 @@ public sealed class MetricsPageTests
     }
 
     [Fact]
-    public async Task What_a_node_does_not_know_any_more_is_missing()
+    public async Task Series_that_a_node_no_longer_knows_is_left_out()
     {
         await using var node = await TestNode.LeaderAsync();
         node.Consensus.Figures = new ConsensusFigures { Lags = [new FollowerLag("n2", 5, 100, TimeSpan.FromSeconds(2))], VotersInContact = 2 };
@@ -124,7 +124,7 @@ public sealed class MetricsPageTests
     }
 
     [Fact]
-    public async Task What_is_kept_for_clients_counts()
+    public async Task State_kept_for_clients_is_counted()
     {
         await using var node = await TestNode.LeaderAsync(options => options with { IdempotencyKeys = 77 });
         await node.PutAsync("a?ttl=30s", "1", "Idempotency-Key: k1");

@@ -75,7 +75,7 @@ public sealed partial class SeriesTests
     }
 
     [Fact]
-    public async Task What_a_node_tells_passes_the_check_of_Prometheus()
+    public async Task Metrics_of_a_node_pass_the_check_of_Prometheus()
     {
         Assert.SkipUnless(PrometheusTools.Has("promtool"), "needs promtool, of Debian's package prometheus");
         await using var node = await BusyNodeAsync();

@@ -69,7 +69,7 @@ public sealed class ClientCertificateTests : IDisposable
     }
 
     [Fact]
-    public async Task Nobody_else_speaks_for_a_certificate()
+    public async Task Caller_other_than_a_node_cannot_speak_for_a_certificate()
     {
         await using var node = await TestNode.LeaderAsync(options => options with { Security = Security(isRequired: false, asksForTokens: true) });
         await node.SendAsync("PUT", "/v1/tokens/web", """{"role":"write"}""", $"Authorization: Bearer {Admin}");

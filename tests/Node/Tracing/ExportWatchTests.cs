@@ -28,7 +28,7 @@ public sealed class ExportWatchTests : ILogger
     }
 
     [Fact]
-    public void What_the_queue_could_not_hold_counts_as_lost()
+    public void Spans_that_overflow_the_queue_count_as_lost()
     {
         using (var watch = new ExportWatch(new Uri("http://127.0.0.1:4318"), queueLength: 100, this, _time))
         {

@@ -5,7 +5,7 @@ namespace RaftCluster.Tests.Node.Consensus.Elections;
 public sealed class PollsTests
 {
     [Fact]
-    public async Task Who_hangs_is_given_up_once_a_majority_agrees()
+    public async Task Hanging_voter_is_given_up_once_a_majority_agrees()
     {
         var polls = new Polls(() => 5);
         polls.GrantOwn(pre: true, 7);
@@ -42,7 +42,7 @@ public sealed class PollsTests
     }
 
     [Fact]
-    public async Task What_comes_late_decides_nothing_of_the_next_poll()
+    public async Task Late_vote_does_not_count_in_the_next_poll()
     {
         var polls = new Polls(() => 3);
         polls.GrantOwn(pre: true, 7);

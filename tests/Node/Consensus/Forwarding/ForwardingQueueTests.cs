@@ -24,7 +24,7 @@ public sealed class ForwardingQueueTests : IDisposable
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task What_comes_while_a_frame_is_under_way_shares_the_next()
+    public async Task Proposals_that_come_during_a_frame_share_the_next_frame()
     {
         var queue = new ForwardingQueue(_leader, 1000);
         var first = Propose(queue, 1);
@@ -39,7 +39,7 @@ public sealed class ForwardingQueueTests : IDisposable
     }
 
     [Fact]
-    public async Task What_may_have_reached_the_leader_is_unknown_and_what_certainly_did_not_may_go_another_way()
+    public async Task Proposal_is_unknown_if_sent_and_may_go_another_way_if_not()
     {
         var queue = new ForwardingQueue(_leader, 1000);
         var sent = Propose(queue, 1);
@@ -52,7 +52,7 @@ public sealed class ForwardingQueueTests : IDisposable
     }
 
     [Fact]
-    public async Task Who_waits_no_longer_is_told_whether_it_was_sent_and_nothing_is_sent_afterwards()
+    public async Task Cancelled_proposal_tells_whether_it_was_sent_and_is_not_sent_later()
     {
         using var expiry = new CancellationTokenSource();
         var queue = new ForwardingQueue(_leader, 1000);

@@ -26,7 +26,7 @@ public sealed class ForwardingTests
     }
 
     [Fact]
-    public async Task Who_does_not_lead_proposes_nothing()
+    public async Task Forwarded_proposal_to_a_follower_is_not_proposed()
     {
         await using var cluster = await TestCluster.StartAsync(3);
         var (leader, follower) = await RolesAsync(cluster);

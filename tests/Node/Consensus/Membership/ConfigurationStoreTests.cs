@@ -114,7 +114,7 @@ public sealed class ConfigurationStoreTests
     }
 
     [Fact]
-    public async Task What_a_node_was_given_when_it_joined_counts_over_what_the_log_brings_later_of_earlier_times()
+    public async Task Configuration_given_at_a_join_outranks_older_ones_from_the_log()
     {
         var disk = new SimulatedDisk();
         await using var log = SimulatedLog.Open(disk);

@@ -114,7 +114,7 @@ public sealed class MembershipRulesTests
     }
 
     [Fact]
-    public void Who_has_nothing_yet_gets_no_vote_however_short_the_log_is()
+    public void Empty_learner_gets_no_vote_however_short_the_log_is()
     {
         var view = View("n1! n2 n3l") with { HealthOf = id => new MemberHealth(TimeSpan.FromMilliseconds(10), 7, id == "n3" ? 0 : 1) };
         var refused = Assert.IsType<MembershipDecision.Refuse>(_rules.Decide(view, Change("promote n3")));

@@ -18,7 +18,7 @@ public sealed class RandomMembershipTests
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]
-    public async Task Whatever_the_order_nothing_acknowledged_is_lost(int seed)
+    public async Task Member_changes_in_any_order_lose_no_acknowledged_write(int seed)
     {
         var random = new Random(seed);
         await using var cluster = await TestCluster.StartAsync(1);

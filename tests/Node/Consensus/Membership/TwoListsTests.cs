@@ -13,7 +13,7 @@ public sealed class TwoListsTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task What_a_majority_of_the_members_of_a_moment_ago_has_is_not_committed()
+    public async Task Entry_on_a_majority_of_the_former_members_is_not_committed()
     {
         await using var nodes = await ScriptedCluster.LeadAsync(3);
         var (third, rounds) = (new TaskCompletionSource(), 0);

@@ -76,7 +76,7 @@ public sealed class SnapshotReceiverTests
     }
 
     [Fact]
-    public async Task What_comes_twice_too_early_or_after_the_end_changes_nothing_and_is_told_what_is_wanted()
+    public async Task Chunk_out_of_order_changes_nothing_and_is_told_the_wanted_one()
     {
         await BeginAsync(_manifest);
         Assert.Equal((SnapshotAnswer.GoOn, 0, 0L), await ChunkAsync(0, 2, 2));
@@ -159,7 +159,7 @@ public sealed class SnapshotReceiverTests
     }
 
     [Fact]
-    public async Task What_the_node_has_already_is_not_received()
+    public async Task Snapshot_that_the_node_has_already_is_not_received()
     {
         (_folders, _receiver) = Start(_disk, has: true);
         Assert.Equal(SnapshotAnswer.Installed, (await BeginAsync(_manifest)).Answer);

@@ -36,7 +36,7 @@ public sealed class AuthorityReaderTests
     }
 
     [Fact]
-    public async Task What_is_not_HTTP_2_is_left_alone()
+    public async Task Input_other_than_HTTP_2_is_left_alone()
     {
         var request = Encoding.ASCII.GetBytes("POST /v3/kv/range HTTP/1.1\r\nHost: a\r\n\r\n");
         Assert.Equal(request, await PassAsync(request, 3));
