@@ -188,7 +188,7 @@ internal sealed class ChangeHub : IAsyncDisposable
     {
         try
         {
-            var rests = new Gathering();
+            var (rests, ended) = (new Gathering(), Time.GetTimestamp());
             while (true)
             {
                 await SomebodyAsync().WaitAsync(_stop.Token);
@@ -203,7 +203,8 @@ internal sealed class ChangeHub : IAsyncDisposable
 
                 // What is there is read without a rest: who keeps up with it must not be kept back.
                 WakeTouched();
-                var gathering = hasMore ? TimeSpan.Zero : rests.Next(Time.GetElapsedTime(begun));
+                var gathering = hasMore ? TimeSpan.Zero : rests.Next(Time.GetElapsedTime(begun), Time.GetElapsedTime(ended, begun));
+                ended = Time.GetTimestamp();
                 if (gathering > TimeSpan.Zero)
                 {
                     await Task.Delay(gathering, Time, _stop.Token);

@@ -13,20 +13,22 @@ internal sealed class Gathering
     /// <summary>A shorter rest costs more than it saves.</summary>
     private static readonly TimeSpan _shortest = TimeSpan.FromMilliseconds(1);
 
+    /// <summary>So much idle time counts for later passes: a burst on a node with time to spare delays nobody.</summary>
+    private static readonly TimeSpan _mostSaved = TimeSpan.FromMilliseconds(100);
+
     private TimeSpan _tookBefore;
+    private TimeSpan _owed;
 
     /// <summary>Longer than this nobody waits for a change.</summary>
     public static TimeSpan Longest { get; } = TimeSpan.FromMilliseconds(200);
 
     /// <summary>How long to rest, by the shorter of the last two passes. A single long one says only that the thread lost its processor.</summary>
-    public TimeSpan Next(TimeSpan took)
+    /// <param name="took">How long it took to read what was gathered, and to wake whom it concerned.</param>
+    /// <param name="idle">The time between the pass before and this one. Waiting for a change counts as a rest.</param>
+    public TimeSpan Next(TimeSpan took, TimeSpan idle)
     {
         (var shorter, _tookBefore) = (took < _tookBefore ? took : _tookBefore, took);
-        return After(shorter);
+        _owed = TimeSpan.FromTicks(Math.Clamp((_owed - idle + (shorter * Rest)).Ticks, -_mostSaved.Ticks, Longest.Ticks));
+        return _owed < _shortest ? TimeSpan.Zero : _owed;
     }
-
-    /// <summary>How long to rest.</summary>
-    /// <param name="took">How long it took to read what was gathered, and to wake whom it concerned.</param>
-    public static TimeSpan After(TimeSpan took) =>
-        took * Rest is var rest && rest < _shortest ? TimeSpan.Zero : rest < Longest ? rest : Longest;
 }

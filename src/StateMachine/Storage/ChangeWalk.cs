@@ -1,5 +1,3 @@
-using System.Buffers.Binary;
-
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
@@ -9,9 +7,9 @@ namespace RaftCluster.StateMachine.Storage;
 internal sealed class ChangeWalk : IChangeWalk
 {
     private readonly ReadView _view;
-    private readonly Cursor _cursor;
-    private byte[] _rowKey = new byte[RowKey.UsualLength];
-    private byte[] _historyKey = new byte[HistoryKey.UsualLength];
+    private readonly ChangeRecords _records;
+    private byte[] _rowKey = [];
+    private byte[] _historyKey = [];
     private int _next;
     private int _tableLength;
     private int _rowKeyLength;
@@ -34,9 +32,7 @@ internal sealed class ChangeWalk : IChangeWalk
         // There is no revision 0.
         _expected = Math.Max(1, from.Revision);
         (_next, _after) = (from.Offset, from.After);
-        Span<byte> key = stackalloc byte[sizeof(long)];
-        BinaryPrimitives.WriteInt64BigEndian(key, _expected);
-        _cursor = view.Walk(Family.Changes, key, []);
+        _records = new ChangeRecords(view);
     }
 
     public ChangePlace Place => new(Revision, _next, _cleared is null ? default : Key.ToArray());
@@ -68,16 +64,15 @@ internal sealed class ChangeWalk : IChangeWalk
     public bool NextTransaction()
     {
         CloseRange();
-        if (!(_started ? _cursor.Next() : _cursor.First()))
+        if (_expected > _view.Position.Revision)
         {
-            Invariant.Holds(_expected > _view.Position.Revision, "the change log has every revision");
             return false;
         }
 
-        Revision = BinaryPrimitives.ReadInt64BigEndian(_cursor.Key);
-        Invariant.Holds(Revision == _expected, "the change log has every revision");
-        var record = new ChangeReader(_cursor.Value);
-        (Term, Index, Time, Count, Length) = (record.Term, record.Index, record.Time, record.Count, _cursor.Value.Length);
+        Invariant.Holds(_records.MoveTo(_expected), "the change log has every revision");
+        Revision = _expected;
+        var record = new ChangeReader(_records.Current);
+        (Term, Index, Time, Count, Length) = (record.Term, record.Index, record.Time, record.Count, _records.Current.Length);
         if (record.HasClearing && !ShowsRanges)
         {
             Weigh(record);
@@ -104,7 +99,7 @@ internal sealed class ChangeWalk : IChangeWalk
             CloseRange();
         }
 
-        var record = new ChangeReader(_cursor.Value);
+        var record = new ChangeReader(_records.Current);
         record.GoTo(_next);
         if (!record.Next())
         {
@@ -164,7 +159,7 @@ internal sealed class ChangeWalk : IChangeWalk
     public void Dispose()
     {
         CloseRange();
-        _cursor.Dispose();
+        _records.Dispose();
     }
 
     private void OpenRange(in ChangeReader record)
