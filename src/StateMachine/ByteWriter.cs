@@ -64,10 +64,10 @@ internal sealed class ByteWriter
     /// <summary>Length:u8 and UTF-8; null is written as an empty text.</summary>
     public void TinyText(string? text, int most, string limit)
     {
-        var bytes = Utf8.GetBytes(text ?? "");
-        Invariant.Holds(bytes.Length <= most, limit);
-        U8((byte)bytes.Length);
-        Bytes(bytes);
+        var room = _buffer.GetSpan(1 + most);
+        Invariant.Holds(Utf8.TryGetBytes(text, room.Slice(1, most), out var length), limit);
+        room[0] = (byte)length;
+        _buffer.Advance(1 + length);
     }
 
     /// <summary>Ends the writing: nothing can be written afterwards.</summary>

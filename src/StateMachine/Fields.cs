@@ -1,5 +1,3 @@
-using System.Text;
-
 namespace RaftCluster.StateMachine;
 
 /// <summary>The fields that operations, conditions and results share, each within its limits.</summary>
@@ -13,7 +11,7 @@ internal static class Fields
         writer.TinyText(table, FieldLimits.MaximumTableLength, "a table's name is within its limits");
     }
 
-    public static string ReadTable(this scoped ref SpanReader reader) => Encoding.UTF8.GetString(reader.ReadTableBytes());
+    public static string ReadTable(this scoped ref SpanReader reader) => Names.Of(reader.ReadTableBytes());
 
     public static ReadOnlySpan<byte> ReadTableBytes(this scoped ref SpanReader reader)
     {
@@ -99,7 +97,7 @@ internal static class Fields
         return new Row(
             key,
             reader.LongBytes("value"),
-            contentType.IsEmpty ? null : Encoding.UTF8.GetString(contentType),
+            Names.OrNull(contentType),
             revision,
             created,
             version,

@@ -35,4 +35,7 @@ public static class SystemTables
 
     /// <summary>Whether a table is one of these, or kept for one to come.</summary>
     public static bool IsSystem(string table) => table.StartsWith('$');
+
+    /// <summary>Whether a name, in UTF-8, is that of such a table.</summary>
+    internal static bool IsSystem(ReadOnlySpan<byte> table) => table[0] == '$';
 }

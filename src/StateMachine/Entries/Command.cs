@@ -1,12 +1,38 @@
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// A put or a delete that stands alone, in the encoding of the first entry format. It stays beside <see cref="Operation"/> because it is
-/// applied straight from the entry's bytes, without an overlay or a copy of the value.
+/// The short encoding, from the first entry format, of a put, delete or range delete that stands alone. Its <see cref="Operation"/> says
+/// what it does.
 /// </summary>
 /// <param name="Table">The table's name: 1 to 128 bytes of UTF-8; <c>kv</c> is built in.</param>
 public abstract record Command(string Table)
 {
+    /// <summary>Makes the operation that it stands for, which lacks the precondition.</summary>
+    public Operation ToOperation() => this switch
+    {
+        Put put => new Operation.Put(Table, put.Key, put.Value, put.ContentType),
+        Delete delete => new Operation.Delete(Table, delete.Key),
+        DeleteRange range => new Operation.DeleteRange(Table, range.Start, range.End),
+        _ => throw new InvariantException($"unknown command {this}"),
+    };
+
+    /// <summary>The version that a command's operation wrote, or the number of rows that it removed.</summary>
+    internal static long CountOf(OperationResult? result) => result switch
+    {
+        OperationResult.Written written => written.Version,
+        OperationResult.Deleted deleted => deleted.Existed ? 1 : 0,
+        OperationResult.RangeDeleted range => range.Count,
+        _ => throw new InvariantException("a command's operation does not fail"),
+    };
+
+    /// <summary>Makes the answer to a command from the number that <see cref="CountOf"/> describes.</summary>
+    internal static Outcome OutcomeOf(CommandKind kind, long revision, long count) => kind switch
+    {
+        CommandKind.Put => new Outcome.Written(revision, count),
+        CommandKind.Delete when count == 0 => new Outcome.Absent(revision),
+        _ => new Outcome.Deleted(revision, count),
+    };
+
     /// <summary>Writes a row, new or in place of the old one.</summary>
     /// <param name="Table">The table's name.</param>
     /// <param name="Key">1 to 1,572,864 bytes.</param>

@@ -85,7 +85,7 @@ internal sealed partial class EntryApplication
             whole.Write(part.Value.Span);
         }
 
-        _ = RemoveOneByOne(overlay, SystemTables.Staged, KeyRange.Prefix(merge.Staged));
+        _ = Operation.DeleteRange.Remove(overlay, SystemTables.Staged, KeyRange.Prefix(merge.Staged));
         whole.Write(merge.Changes.Span);
         return whole.WrittenMemory;
     }
@@ -125,7 +125,7 @@ internal sealed partial class EntryApplication
     {
         if (_shared.Conflicts.Lost.ContainsKey(table) && !overlay.Look(SystemTables.Tables, Encoding.UTF8.GetBytes(table)).Exists)
         {
-            _ = RemoveOneByOne(overlay, SystemTables.Conflicts, SharedRows.KeysOf(table));
+            _ = Operation.DeleteRange.Remove(overlay, SystemTables.Conflicts, SharedRows.KeysOf(table));
         }
     }
 }

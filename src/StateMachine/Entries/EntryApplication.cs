@@ -14,6 +14,7 @@ internal sealed partial class EntryApplication
 {
     private readonly IRowChanges _rows;
     private readonly KeptOutcomes _kept;
+    private readonly DirectWrites _direct;
     private readonly ChangeList _changes = new();
     private readonly Guards _guards = new();
     private readonly Quotas _quotas = new();
@@ -24,6 +25,7 @@ internal sealed partial class EntryApplication
     {
         _rows = rows;
         _kept = new KeptOutcomes(kept);
+        _direct = new DirectWrites(rows, _changes, _quotas, _shared);
         using var locks = rows.Walk(Encoding.UTF8.GetBytes(SystemTables.Locks), [], [], descending: false);
         while (locks.Next())
         {
@@ -148,9 +150,7 @@ internal sealed partial class EntryApplication
     private Outcome Run(ref AppliedPosition position, in TransactionView transaction, ReadOnlySpan<Fence> fences) =>
         transaction.Kind switch
         {
-            CommandKind.Put => Put(ref position, transaction, fences),
-            CommandKind.Delete => Delete(ref position, transaction, fences),
-            CommandKind.DeleteRange => DeleteRange(ref position, transaction, fences),
+            CommandKind.Put or CommandKind.Delete or CommandKind.DeleteRange => RunCommand(ref position, transaction, fences),
             CommandKind.Transaction when transaction.Transaction!.Then is [Operation.MergeChanges merge, ..] =>
                 MergeChanges(ref position, transaction.Transaction, merge),
             CommandKind.Transaction => Transact(ref position, transaction.Transaction!, fences),
@@ -158,82 +158,46 @@ internal sealed partial class EntryApplication
             _ => throw new InvariantException($"unknown command {transaction.Kind}"),
         };
 
-    private Outcome Put(ref AppliedPosition position, in TransactionView put, ReadOnlySpan<Fence> fences)
+    /// <summary>Applies an operation that stands alone. Its answer names a missing lock before a precondition that is not met.</summary>
+    private Outcome RunCommand(ref AppliedPosition position, in TransactionView command, ReadOnlySpan<Fence> fences)
     {
-        if (_guards.Any && _guards.Missing(put.Table, put.Key, fences) is { } guard)
+        var isRange = command.Kind == CommandKind.DeleteRange;
+        var missing = !_guards.Any ? null
+            : isRange ? _guards.Missing(command.Table, command.Start, command.End, fences)
+            : _guards.Missing(command.Table, command.Key, fences);
+        if (missing is not null)
         {
-            return TransactionEvaluation.Fenced(new Overlay(_rows, position), position.Revision, guard);
+            return TransactionEvaluation.Fenced(new Overlay(_rows, position), position.Revision, missing);
         }
 
-        var held = _rows.Find(put.Table, put.Key);
-        if (!put.When.Accepts(held.Revision))
+        var held = isRange ? RowMetadata.None : _rows.Find(command.Table, command.Key);
+        if (!command.When.Accepts(held.Revision))
         {
             return new Outcome.Refused(position.Revision, held.Revision);
         }
 
-        if (held.Lease > 0 || IsSystem(put.Table) || _shared.Has(put.Table))
+        if (_direct.Takes(command, held))
         {
-            var command = (Command.Put)put.ToCommand();
-            var overlay = new Overlay(_rows, position);
-            var version = overlay.Put(command.Table, put.Key, command.ContentType, command.Value);
-            if (Refuse(position, overlay) is { } refused)
+            Begin(position);
+            var count = _direct.Apply(command, held, position.Revision + 1);
+            if (count > 0)
             {
-                return refused;
+                Commit(ref position);
             }
 
-            Commit(ref position, overlay);
-            return new Outcome.Written(position.Revision, version);
+            return Command.OutcomeOf(command.Kind, position.Revision, count);
         }
 
-        if (_quotas.Any && _quotas.Refuse(_rows, held, put) is var (kind, why))
+        var overlay = new Overlay(_rows, position);
+        var context = new OperationContext(overlay, _guards, fences, _shared) { Allowance = ReadAllowance.Unlimited() };
+        var result = command.ToCommand().ToOperation().Evaluate(context);
+        if (Refuse(position, overlay) is { } refused)
         {
-            return new Outcome.Failed(position.Revision, kind, -1, why);
+            return refused;
         }
 
-        Begin(position);
-        var after = held.Written(position.Revision + 1);
-        _rows.Write(after, put.ContentType, put.Value);
-        _changes.Written(held, put.Table, put.Key, put.ContentType, put.Value, lease: 0);
-        Commit(ref position);
-        return new Outcome.Written(position.Revision, after.Version);
-    }
-
-    private Outcome Delete(ref AppliedPosition position, in TransactionView delete, ReadOnlySpan<Fence> fences)
-    {
-        if (_guards.Any && _guards.Missing(delete.Table, delete.Key, fences) is { } guard)
-        {
-            return TransactionEvaluation.Fenced(new Overlay(_rows, position), position.Revision, guard);
-        }
-
-        var held = _rows.Find(delete.Table, delete.Key);
-        if (!delete.When.Accepts(held.Revision))
-        {
-            return new Outcome.Refused(position.Revision, held.Revision);
-        }
-
-        if (!held.Exists)
-        {
-            return new Outcome.Absent(position.Revision);
-        }
-
-        if (held.Lease > 0 || IsSystem(delete.Table) || _shared.Has(delete.Table))
-        {
-            var overlay = new Overlay(_rows, position);
-            overlay.Delete(Encoding.UTF8.GetString(delete.Table), delete.Key);
-            if (Refuse(position, overlay) is { } refused)
-            {
-                return refused;
-            }
-
-            Commit(ref position, overlay);
-            return new Outcome.Deleted(position.Revision, 1);
-        }
-
-        Begin(position);
-        _rows.Remove(position.Revision + 1);
-        _changes.Deleted(held, delete.Table, delete.Key);
-        Commit(ref position);
-        return new Outcome.Deleted(position.Revision, 1);
+        Commit(ref position, overlay);
+        return Command.OutcomeOf(command.Kind, position.Revision, Command.CountOf(result));
     }
 
     private Outcome Transact(ref AppliedPosition position, Transaction transaction, ReadOnlySpan<Fence> fences)
@@ -329,7 +293,8 @@ internal sealed partial class EntryApplication
         Invariant.Holds(found == row.Before, "nothing is written while a transaction is decided");
         if (row.Held.Exists)
         {
-            var contentType = Encoding.UTF8.GetBytes(row.ContentType ?? "");
+            Span<byte> contentType = stackalloc byte[FieldLimits.MaximumContentTypeLength];
+            contentType = contentType[..Encoding.UTF8.GetBytes(row.ContentType.AsSpan(), contentType)];
             _rows.Write(row.Held, contentType, row.Value.Span);
             _changes.Written(found, row.Id.Table, row.Id.Key, contentType, row.Value.Span, row.Held.Lease);
         }
@@ -345,7 +310,7 @@ internal sealed partial class EntryApplication
     /// <summary>What is kept in memory beside the rows of system tables.</summary>
     private void Follow(OverlayRow row)
     {
-        if (!IsSystem(row.Id.Table))
+        if (!SystemTables.IsSystem(row.Id.Table))
         {
             return;
         }

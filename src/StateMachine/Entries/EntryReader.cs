@@ -42,12 +42,9 @@ public ref struct EntryReader
 
         transaction = kind switch
         {
-            CommandKind.Put => ReadPut(ref reader, frame),
-            CommandKind.Delete => ReadDelete(ref reader, frame),
-            CommandKind.DeleteRange => ReadDeleteRange(ref reader, frame),
             CommandKind.Transaction => new TransactionView(TransactionCodec.Read(ref reader), frame),
             CommandKind.Clear when Header.Format >= EntryFormats.OfClearings => new TransactionView(ClearingCodec.Read(ref reader), frame),
-            _ => Unknown(ref reader),
+            _ => ReadCommand(ref reader, kind, frame),
         };
         return true;
     }
@@ -70,6 +67,15 @@ public ref struct EntryReader
         write = default;
         return false;
     }
+
+    /// <summary>Reads what follows the kind of a <see cref="Command"/>.</summary>
+    internal static TransactionView ReadCommand(scoped ref SpanReader reader, CommandKind kind, TransactionFrame? frame) => kind switch
+    {
+        CommandKind.Put => ReadPut(ref reader, frame),
+        CommandKind.Delete => ReadDelete(ref reader, frame),
+        CommandKind.DeleteRange => ReadDeleteRange(ref reader, frame),
+        _ => Unknown(ref reader),
+    };
 
     private static TransactionView ReadPut(scoped ref SpanReader reader, TransactionFrame? frame)
     {

@@ -42,31 +42,21 @@ public static class Growth
             return 0; // They stay where they are until there is room.
         }
 
-        if (kind == CommandKind.Transaction)
+        var read = kind == CommandKind.Transaction
+            ? TransactionCodec.Read(ref reader)
+            : Transaction.Of(EntryReader.ReadCommand(ref reader, kind, frame: null).ToCommand().ToOperation());
+        var sum = 0L;
+        foreach (var operation in read.Then.Concat(read.Else))
         {
-            var read = TransactionCodec.Read(ref reader);
-            var sum = 0L;
-            foreach (var operation in read.Then.Concat(read.Else))
+            sum += operation switch
             {
-                sum += operation switch
-                {
-                    Operation.Delete delete => LengthOf(rows, delete.Table, delete.Key),
-                    Operation.DeleteRange range => LengthOf(rows, range.Table, new KeyRange(range.Start, range.End), most - sum),
-                    _ => 0,
-                };
-            }
-
-            return sum;
+                Operation.Delete delete => LengthOf(rows, delete.Table, delete.Key),
+                Operation.DeleteRange range => LengthOf(rows, range.Table, new KeyRange(range.Start, range.End), most - sum),
+                _ => 0,
+            };
         }
 
-        var entries = EntryCodec.ReadTransactions(EntryCodec.ComposeEntry(default, 0, transaction.ToArray()));
-        entries.Next(out var view);
-        return view.ToCommand() switch
-        {
-            Command.Delete delete => LengthOf(rows, delete.Table, delete.Key),
-            Command.DeleteRange range => LengthOf(rows, range.Table, new KeyRange(range.Start, range.End), most),
-            _ => 0,
-        };
+        return sum;
     }
 
     private static long LengthOf(IRowReader rows, string table, ReadOnlyMemory<byte> key) =>

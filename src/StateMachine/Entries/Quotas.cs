@@ -47,19 +47,16 @@ internal sealed class Quotas
     /// <summary>A table's; null when it has none.</summary>
     public Quota? Find(string table) => _of.TryGetValue(table, out var quota) ? quota : null;
 
-    /// <summary>Why a put would make its table larger than it may be; null when it would not.</summary>
+    /// <summary>Whether a put leaves its table within its quota.</summary>
     /// <param name="rows">The rows, of which the put's was found last.</param>
     /// <param name="held">Where that stands.</param>
     /// <param name="put">The put.</param>
-    public (FailureKind Kind, string Why)? Refuse(IRowChanges rows, in RowMetadata held, in TransactionView put)
+    public bool Fits(IRowChanges rows, in RowMetadata held, in TransactionView put)
     {
-        var table = Encoding.UTF8.GetString(put.Table);
-        var quota = Find(table);
-        return quota?.Refuse(table, rows.SizeOf(put.Table), held.Exists
+        var table = Names.Of(put.Table);
+        return Find(table)?.Refuse(table, rows.SizeOf(put.Table), held.Exists
             ? new TableSize(0, put.Value.Length - rows.FoundValue.Length)
-            : new TableSize(1, put.Key.Length + put.Value.Length)) is { } why
-                ? (quota.Value.Failure, why)
-                : null;
+            : new TableSize(1, put.Key.Length + put.Value.Length)) is null;
     }
 
     /// <summary>A table's definition was written, or removed.</summary>

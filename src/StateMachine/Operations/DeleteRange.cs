@@ -31,15 +31,18 @@ public abstract partial record Operation
             writer.WriteKey(End.Span, least: 0);
         }
 
-        internal override OperationResult? Evaluate(in OperationContext context)
+        internal override OperationResult? Evaluate(in OperationContext context) => context.FailIfOverspent(
+            new OperationResult.RangeDeleted(Remove(context.Rows, Table, new KeyRange(Start, End), context.Allowance)));
+
+        /// <summary>Removes the rows one by one, and counts them. It removes none when the allowance runs out.</summary>
+        internal static int Remove(Overlay rows, string table, KeyRange range, ReadAllowance? allowance = null)
         {
-            var rows = context.Rows;
             var keys = new List<ReadOnlyMemory<byte>>();
-            foreach (var row in rows.Walk(Table, new KeyRange(Start, End), withValues: false))
+            foreach (var row in rows.Walk(table, range, withValues: false))
             {
-                if (!context.Allowance.Walk(null))
+                if (allowance?.Walk(null) == false)
                 {
-                    return context.FailIfOverspent(null);
+                    return 0;
                 }
 
                 keys.Add(row.Key);
@@ -47,10 +50,10 @@ public abstract partial record Operation
 
             foreach (var key in keys)
             {
-                rows.Delete(Table, key.Span);
+                rows.Delete(table, key.Span);
             }
 
-            return new OperationResult.RangeDeleted(keys.Count);
+            return keys.Count;
         }
 
         private protected override string Details() => ShowRange(Start, End);

@@ -19,7 +19,7 @@ internal readonly ref struct OperationContext(Overlay rows, Guards guards, ReadO
     public SharedTables Shared => shared;
 
     /// <summary>Limits the reads of all operations together: the thread that applies must not be held up at length.</summary>
-    public ReadAllowance Allowance { get; } = new();
+    public ReadAllowance Allowance { get; init; } = new();
 
     /// <summary>Does an operation.</summary>
     /// <returns>Its result; null when it failed, and <see cref="Overlay.Failure"/> says why.</returns>

@@ -50,7 +50,7 @@ public abstract partial record Operation
                 table,
                 key,
                 reader.LongBytes("value"),
-                contentType.IsEmpty ? null : Encoding.UTF8.GetString(contentType),
+                Names.OrNull(contentType),
                 lease,
                 keyIsRevision);
         }
@@ -98,7 +98,7 @@ public abstract partial record Operation
             }
 
             var version = rows.Put(Table, key, ContentType, Value, lease);
-            return new OperationResult.Written(key.ToArray(), version, lease);
+            return new OperationResult.Written(KeyIsRevision ? key.ToArray() : Key, version, lease);
         }
 
         // The key may be known only now.

@@ -15,6 +15,9 @@ internal sealed class ReadAllowance
     /// <summary>About how many bytes the answer has.</summary>
     public long Bytes => Transaction.MaximumResultBytes - _bytesLeft;
 
+    /// <summary>Makes one for a range delete that stands alone, which may have any number of rows.</summary>
+    public static ReadAllowance Unlimited() => new() { _rowsLeft = long.MaxValue };
+
     /// <summary>Counts one row that a range goes through.</summary>
     /// <param name="answered">The row, when it is part of the answer.</param>
     /// <returns>Whether it was still allowed.</returns>

@@ -10,10 +10,10 @@ internal sealed class LeaseLists(IRowChanges rows)
 
     /// <summary>What changed: which row, with which lease, whether it is listed now; in order.</summary>
     public IEnumerable<(long Lease, RowId Row, bool Listed)> Changes =>
-        _lists.SelectMany(list => list.Value.Select(row => (list.Key, row.Key, row.Value)));
+        _lists.Count == 0 ? [] : _lists.SelectMany(list => list.Value.Select(row => (list.Key, row.Key, row.Value)));
 
     /// <summary>The leases that rows were taken off, in order.</summary>
-    public long[] Left => [.. _lists.Where(list => list.Value.ContainsValue(false)).Select(list => list.Key)];
+    public long[] Left => _lists.Count == 0 ? [] : [.. _lists.Where(list => list.Value.ContainsValue(false)).Select(list => list.Key)];
 
     /// <summary>Lists a row with a lease, or no longer.</summary>
     public void Set(long lease, in RowId row, bool listed)

@@ -26,7 +26,7 @@ internal sealed partial class RowChanges(Database database, EntryBatch batch, Ta
     private PinnedValue _stored;
     private ReadOnlyMemory<byte> _copied;
 
-    public string? FoundContentType => ContentTypes.Name(RowRecord.Read(FoundRecord).ContentType);
+    public string? FoundContentType => Names.OrNull(RowRecord.Read(FoundRecord).ContentType);
 
     public ReadOnlySpan<byte> FoundValue => RowRecord.Read(FoundRecord).Value;
 

@@ -109,7 +109,7 @@ internal readonly ref struct RowRecord
         return new Row(
             bytes.AsMemory(0, key.Length),
             bytes.AsMemory(key.Length),
-            ContentTypes.Name(ContentType),
+            Names.OrNull(ContentType),
             Held.Revision,
             Held.Created,
             Held.Version,

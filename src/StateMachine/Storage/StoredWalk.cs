@@ -64,7 +64,7 @@ internal sealed class StoredWalk : IRowWalk
 
     public RowMetadata Held => _onPending ? _row.Held : RowRecord.Read(Record).Held;
 
-    public string? ContentType => ContentTypes.Name(RowRecord.Read(Record).ContentType);
+    public string? ContentType => Names.OrNull(RowRecord.Read(Record).ContentType);
 
     public ReadOnlySpan<byte> Value => RowRecord.Read(Record).Value;
 

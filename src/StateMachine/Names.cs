@@ -1,21 +1,18 @@
 using System.IO.Hashing;
 using System.Text;
 
-namespace RaftCluster.StateMachine.Storage;
+namespace RaftCluster.StateMachine;
 
-/// <summary>Turns stored content types into strings; few are in use, so most reads find theirs made already.</summary>
-internal static class ContentTypes
+/// <summary>Turns names of tables and content types into strings; few are in use, so most reads find theirs made already.</summary>
+internal static class Names
 {
     private static readonly Known?[] Recent = new Known?[64];
 
     /// <summary>The name; null for an empty one.</summary>
-    public static string? Name(ReadOnlySpan<byte> utf8)
-    {
-        if (utf8.IsEmpty)
-        {
-            return null;
-        }
+    public static string? OrNull(ReadOnlySpan<byte> utf8) => utf8.IsEmpty ? null : Of(utf8);
 
+    public static string Of(ReadOnlySpan<byte> utf8)
+    {
         // A slot is replaced whole, so threads that race at worst make the same string twice.
         ref var slot = ref Recent[XxHash3.HashToUInt64(utf8) % (ulong)Recent.Length];
         var known = Volatile.Read(ref slot);

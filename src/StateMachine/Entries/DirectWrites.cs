@@ -1,0 +1,55 @@
+using RaftCluster.StateMachine.Sites;
+
+namespace RaftCluster.StateMachine;
+
+/// <summary>
+/// The fast path of most writes: from the entry's bytes straight into the rows, without an overlay or a copy of the value. It refuses
+/// nothing. If a lease, a quota, another site or a system table has a say, it leaves the command to its <see cref="Operation"/>.
+/// </summary>
+internal sealed class DirectWrites(IRowChanges rows, ChangeList changes, Quotas quotas, SharedTables shared)
+{
+    /// <summary>Whether a command may go this way. Its row is the one that was found last.</summary>
+    public bool Takes(in TransactionView command, in RowMetadata held) =>
+        held.Lease == 0 && !SystemTables.IsSystem(command.Table) && !shared.Has(command.Table) && command.Kind switch
+        {
+            CommandKind.Put => !quotas.Any || quotas.Fits(rows, held, command),
+            CommandKind.DeleteRange => !rows.HasLeases || !HoldsLeases(command),
+            _ => true,
+        };
+
+    /// <summary>Applies a command that it takes.</summary>
+    /// <returns>The version that it wrote, or the number of rows that it removed.</returns>
+    public long Apply(in TransactionView command, in RowMetadata held, long revision)
+    {
+        switch (command.Kind)
+        {
+            case CommandKind.Put:
+                var after = held.Written(revision);
+                rows.Write(after, command.ContentType, command.Value);
+                changes.Written(held, command.Table, command.Key, command.ContentType, command.Value, lease: 0);
+                return after.Version;
+            case CommandKind.Delete when held.Exists:
+                rows.Remove(revision);
+                changes.Deleted(held, command.Table, command.Key);
+                return 1;
+            case CommandKind.Delete:
+                return 0;
+            default:
+                return rows.RemoveRange(command.Table, command.Start, command.End, revision, changes);
+        }
+    }
+
+    private bool HoldsLeases(in TransactionView range)
+    {
+        using var walk = rows.Walk(range.Table, range.Start, range.End, descending: false);
+        while (walk.Next())
+        {
+            if (walk.Held.Lease > 0)
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+}
