@@ -20,4 +20,7 @@ public static class EntryFormats
 
     /// <summary>The oldest format that has keys longer than <see cref="FieldLimits.MaximumKeyLength"/>.</summary>
     public const byte OfLongKeys = 4;
+
+    /// <summary>The oldest format whose readers all open the newest store.</summary>
+    public const byte OfNewestStore = 4;
 }

@@ -6,6 +6,9 @@ namespace RaftCluster.StateMachine;
 /// </summary>
 internal interface IRowChanges
 {
+    /// <summary>Writes the newest store format from here on, which older versions don't open.</summary>
+    void UseNewestFormat();
+
     /// <summary>Begins a transaction.</summary>
     /// <param name="isLast">No other follows in this entry, so what this one does need not be found again.</param>
     void Begin(bool isLast);

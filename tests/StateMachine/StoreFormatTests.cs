@@ -130,7 +130,8 @@ public sealed class StoreFormatTests : IDisposable
         var database = Database.Open(_folder.Path, new RowStoreOptions());
         try
         {
-            foreach (var family in families.Length > 0 ? families : Enum.GetValues<Family>())
+            Assert.Equal(0, database.KeysOf(Family.Former));
+            foreach (var family in families.Length > 0 ? families : Enum.GetValues<Family>().Except([Family.Former]))
             {
                 Golden.Matches($"{golden}-{family}".ToLowerInvariant(), Dump(database, family));
             }

@@ -120,7 +120,8 @@ internal sealed class SegmentFactory(IDisk disk, string folder, SegmentedLogOpti
         file.Allocate(options.SegmentBytes);
         if (zeroed)
         {
-            var zeros = new byte[Math.Min(options.SegmentBytes, 1 << 20)];
+            // Linux caches a file in pieces as long as the writes that made them, and each later sync goes through a whole piece.
+            var zeros = new byte[Math.Min(options.SegmentBytes, 64 << 10)];
             for (var at = 0; at < options.SegmentBytes; at += zeros.Length)
             {
                 file.Write(at, zeros.AsSpan(0, Math.Min(zeros.Length, options.SegmentBytes - at)));

@@ -93,6 +93,11 @@ internal sealed partial class EntryApplication
         }
 
 #endif
+        if (reader.Header.Format >= EntryFormats.OfNewestStore)
+        {
+            _rows.UseNewestFormat();
+        }
+
         outcomes = new Outcome[reader.Header.Count];
         _kept.Begin();
         _rows.Expect(reader);

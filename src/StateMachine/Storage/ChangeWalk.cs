@@ -2,14 +2,14 @@ namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
 /// Walks the change log in a view. The records stay where RocksDB has them; a version is found by its revision with
-/// one lookup when it is the row's present one, and one more when it is not.
+/// one lookup when it is the row's present one, and by <see cref="HistoryLookup"/> when it is not.
 /// </summary>
 internal sealed class ChangeWalk : IChangeWalk
 {
     private readonly ReadView _view;
     private readonly ChangeRecords _records;
+    private readonly HistoryLookup _history;
     private byte[] _rowKey = [];
-    private byte[] _historyKey = [];
     private int _next;
     private int _tableLength;
     private int _rowKeyLength;
@@ -33,6 +33,7 @@ internal sealed class ChangeWalk : IChangeWalk
         _expected = Math.Max(1, from.Revision);
         (_next, _after) = (from.Offset, from.After);
         _records = new ChangeRecords(view);
+        _history = new HistoryLookup(view);
     }
 
     public ChangePlace Place => new(Revision, _next, _cleared is null ? default : Key.ToArray());
@@ -60,6 +61,8 @@ internal sealed class ChangeWalk : IChangeWalk
     public ReadOnlySpan<byte> Table => _rowKey.AsSpan(1, _tableLength);
 
     public ReadOnlySpan<byte> Key => _rowKey.AsSpan(1 + _tableLength, _rowKeyLength - 1 - _tableLength);
+
+    private ReadOnlySpan<byte> StoredKey => _rowKey.AsSpan(0, _rowKeyLength);
 
     public bool NextTransaction()
     {
@@ -137,7 +140,7 @@ internal sealed class ChangeWalk : IChangeWalk
 
         // Most often it is not the present version: this change, or a later one, has superseded it.
         // What was removed together with others may stand where it stood.
-        var row = Superseded(_previous) ?? Present(_previous);
+        var row = _history.FindReplaced(StoredKey, _previous, Revision) ? Superseded() : Present(_previous, out _);
         Invariant.Holds(
             row is not null || Revision <= _view.Floor, "a version that a change superseded is kept as long as the change");
         return row;
@@ -150,7 +153,7 @@ internal sealed class ChangeWalk : IChangeWalk
             return null;
         }
 
-        var row = Present(Revision) ?? Superseded(Revision);
+        var row = Present(Revision, out var present) ?? (_history.FindWritten(StoredKey, present, Revision) ? Superseded() : null);
         Invariant.Holds(
             row is not null || Revision <= _view.Floor, "a version that a change wrote is kept as long as the change");
         return row;
@@ -160,6 +163,7 @@ internal sealed class ChangeWalk : IChangeWalk
     {
         CloseRange();
         _records.Dispose();
+        _history.Dispose();
     }
 
     private void OpenRange(in ChangeReader record)
@@ -208,17 +212,13 @@ internal sealed class ChangeWalk : IChangeWalk
         Length = (int)Math.Min(length, int.MaxValue);
     }
 
-    private Row? Present(long revision)
+    private Row? Present(long revision, out RowMetadata present)
     {
-        using var stored = _view.Database.Get(Family.Rows, _rowKey.AsSpan(0, _rowKeyLength), _view.ReadOptions);
-        return stored.Found && RowRecord.RevisionOf(stored.Bytes) == revision ? RowRecord.Read(stored.Bytes).ToRow(Key) : null;
+        using var stored = _view.Database.Get(Family.Rows, StoredKey, _view.ReadOptions);
+        var record = stored.Found ? RowRecord.Read(stored.Bytes) : default;
+        present = record.Held;
+        return stored.Found && present.Revision == revision ? record.ToRow(Key) : null;
     }
 
-    private Row? Superseded(long revision)
-    {
-        var group = HistoryKey.WriteGroup(ref _historyKey, _rowKey.AsSpan(0, _rowKeyLength));
-        var length = HistoryKey.WriteRevision(_historyKey, group, revision);
-        using var stored = _view.Database.Get(Family.History, _historyKey.AsSpan(0, length), _view.ReadOptions);
-        return stored.Found ? RowRecord.Read(stored.Bytes).ToRow(Key) : null;
-    }
+    private Row Superseded() => RowRecord.Read(_history.Value).ToRow(Key);
 }

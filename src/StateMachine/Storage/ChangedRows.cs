@@ -11,14 +11,13 @@ internal sealed class ChangedRows : IPastRows
     /// <summary>Of more changes than this, history is walked instead.</summary>
     private const int MostChanges = 16_384;
 
-    private readonly Cursor _history;
+    private readonly HistoryLookup _history;
     private readonly List<ReadOnlyMemory<byte>> _rowKeys;
     private readonly long _revision;
     private readonly bool _descending;
-    private byte[] _sought = new byte[HistoryKey.UsualLength];
     private int _at = -1;
 
-    private ChangedRows(Cursor history, List<ReadOnlyMemory<byte>> rowKeys, long revision, bool descending) =>
+    private ChangedRows(HistoryLookup history, List<ReadOnlyMemory<byte>> rowKeys, long revision, bool descending) =>
         (_history, _rowKeys, _revision, _descending) = (history, rowKeys, revision, descending);
 
     /// <inheritdoc/>
@@ -49,7 +48,7 @@ internal sealed class ChangedRows : IPastRows
             rowKeys.Reverse();
         }
 
-        return new ChangedRows(view.Walk(Family.History, [], []), rowKeys, revision, descending);
+        return new ChangedRows(new HistoryLookup(view), rowKeys, revision, descending);
     }
 
     /// <inheritdoc/>
@@ -65,7 +64,7 @@ internal sealed class ChangedRows : IPastRows
             }
 
             _at++;
-            if (order < 0 && Find(rowKey))
+            if (order < 0 && _history.FindAt(rowKey, RowMetadata.None, _revision))
             {
                 return true;
             }
@@ -117,15 +116,5 @@ internal sealed class ChangedRows : IPastRows
         }
 
         return true;
-    }
-
-    /// <summary>Looks for a row's version that was the newest at the revision.</summary>
-    private bool Find(ReadOnlySpan<byte> rowKey)
-    {
-        var group = HistoryKey.WriteGroup(ref _sought, rowKey);
-        var length = HistoryKey.WriteRevision(_sought, group, _revision);
-        return _history.AtOrAfter(_sought.AsSpan(0, length))
-            && HistoryKey.GroupOf(_history.Key).SequenceEqual(_sought.AsSpan(0, group))
-            && !RowRecord.Read(_history.Value).IsTombstone;
     }
 }

@@ -12,7 +12,7 @@ internal sealed partial class Database
         var families = Enum.GetValues<Family>();
         return new StoreFigures
         {
-            Families = [.. families.Select(FiguresOf)],
+            Families = [.. families.Where(family => family != Family.Former).Select(FiguresOf)],
             RunningCompactions = Number("rocksdb.num-running-compactions"),
             RunningFlushes = Number("rocksdb.num-running-flushes"),
             IsWriteStopped = Number("rocksdb.is-write-stopped") > 0,
@@ -29,13 +29,18 @@ internal sealed partial class Database
         };
     }
 
-    private FamilyFigures FiguresOf(Family family) => new(
-        NameOf(family),
-        Number("rocksdb.live-sst-files-size", family),
-        Number("rocksdb.cur-size-all-mem-tables", family),
-        KeysOf(family),
-        long.Parse(_rocks.Property("rocksdb.num-files-at-level0", _families[(int)family]), CultureInfo.InvariantCulture),
-        Number("rocksdb.estimate-pending-compaction-bytes", family));
+    private FamilyFigures FiguresOf(Family family)
+    {
+        // Dashboards take "history" for all superseded versions.
+        Family[] parts = family == Family.History ? [family, Family.Former] : [family];
+        return new(
+            NameOf(family),
+            parts.Sum(part => Number("rocksdb.live-sst-files-size", part)),
+            parts.Sum(part => Number("rocksdb.cur-size-all-mem-tables", part)),
+            parts.Sum(KeysOf),
+            parts.Max(part => long.Parse(_rocks.Property("rocksdb.num-files-at-level0", _families[(int)part]), CultureInfo.InvariantCulture)),
+            parts.Sum(part => Number("rocksdb.estimate-pending-compaction-bytes", part)));
+    }
 
     private string StallsOf(Family family) => _rocks.Property("rocksdb.cf-write-stall-stats", _families[(int)family]);
 

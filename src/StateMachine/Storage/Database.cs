@@ -35,6 +35,8 @@ internal sealed unsafe partial class Database
 
         _unlogged = RocksApi.rocksdb_writeoptions_create();
         RocksApi.rocksdb_writeoptions_disable_WAL(_unlogged, 1);
+        // The keys of one batch often follow each other: each search for a place begins at the last one.
+        RocksApi.rocksdb_writeoptions_set_memtable_insert_hint_per_batch(_unlogged, 1);
         _waiting = RocksApi.rocksdb_flushoptions_create();
         RocksApi.rocksdb_flushoptions_set_wait(_waiting, 1);
         _latest = RocksApi.rocksdb_readoptions_create();
@@ -43,6 +45,9 @@ internal sealed unsafe partial class Database
     }
 
     public string Folder { get; }
+
+    /// <summary>Whether its format uses <see cref="Family.Former"/>. It is set before any view has a record there.</summary>
+    public bool UsesFormer { get; set; }
 
     /// <summary>How much room it may take.</summary>
     public SpaceLimit Space { get; }
@@ -90,8 +95,8 @@ internal sealed unsafe partial class Database
             var rocks = RocksFolder.Open(
                 folder,
                 tuning.Store,
-                [.. present.Select(NameOf), RocksFolder.DefaultFamily],
-                [.. present.Select(tuning.For), tuning.Default],
+                [.. present.Select(StoredNameOf)],
+                [.. present.Select(tuning.For)],
                 readOnly: opening == Opening.ReadOnly);
             var opened = new Database(folder, rocks, present, space, lacked);
             space = null;
@@ -279,6 +284,9 @@ internal sealed unsafe partial class Database
     // Column families are named in lower case on disk.
     private static string NameOf(Family family) => family.ToString().ToLowerInvariant();
 
+    // Every folder has the default family, so no folder needs a new one, and older versions open it while that is empty.
+    private static string StoredNameOf(Family family) => family == Family.Former ? RocksFolder.DefaultFamily : NameOf(family);
+
     /// <returns>Those that are missing, and may be: all of a store that is yet to be made, some of an older format.</returns>
     private static HashSet<Family> CheckFamilies(string folder, nint options, Opening opening)
     {
@@ -295,8 +303,8 @@ internal sealed unsafe partial class Database
         }
 
         var lacked = Enum.GetValues<Family>().ToHashSet();
-        var known = lacked.ToDictionary(NameOf, StringComparer.Ordinal);
-        foreach (var name in RocksFolder.FamiliesOf(folder, options).Where(name => name != RocksFolder.DefaultFamily))
+        var known = lacked.ToDictionary(StoredNameOf, StringComparer.Ordinal);
+        foreach (var name in RocksFolder.FamiliesOf(folder, options))
         {
             if (!known.TryGetValue(name, out var family))
             {

@@ -59,7 +59,7 @@ internal sealed class DatabaseTuning : IDisposable
     {
         var writeBuffer = family switch
         {
-            Family.Rows or Family.History => _options.WriteBufferBytes,
+            Family.Rows or Family.History or Family.Former => _options.WriteBufferBytes,
             Family.Changes => _options.WriteBufferBytes / 2,
             _ => _options.WriteBufferBytes / 8,
         };

@@ -6,7 +6,7 @@ internal enum Family
     /// <summary>The current version of each row.</summary>
     Rows,
 
-    /// <summary>Superseded versions and tombstones.</summary>
+    /// <summary>Superseded versions and tombstones, by row.</summary>
     History,
 
     /// <summary>What each revision changed.</summary>
@@ -20,4 +20,7 @@ internal enum Family
 
     /// <summary>Outcomes kept under idempotency keys.</summary>
     Keys,
+
+    /// <summary>Superseded versions, by time: see <see cref="FormerVersions"/>.</summary>
+    Former,
 }

@@ -15,6 +15,7 @@ internal sealed class Generation : IDisposable
     {
         Database = database;
         Start = start;
+        database.UsesFormer = StoreFormat.UsesFormer(database);
         _batch = new EntryBatch(database);
         var cleared = ClearedRanges.Read(database);
         _sizes = TableSizes.Open(database, _batch, start.Revision, cleared);

@@ -3,24 +3,110 @@ namespace RaftCluster.StateMachine.Storage;
 /// <summary>Finds single rows as they stood before their present version.</summary>
 internal sealed class HistoryLookup(ReadView view) : IDisposable
 {
-    private readonly Cursor _cursor = view.Walk(Family.History, [], []);
+    private Cursor? _cursor;
+    private PinnedValue _pinned;
+    private byte[] _sought = [];
+    private bool _disposed;
 
-    /// <summary>The version of a row that was the newest at a revision; null when there was none.</summary>
-    public Row? Find(ReadOnlySpan<byte> rowKey, ReadOnlySpan<byte> key, long revision)
+    /// <summary>The record that was found; valid until the next search.</summary>
+    public ReadOnlySpan<byte> Value => _pinned.Found ? _pinned.Bytes : History.Value;
+
+    private Cursor History
     {
-        var room = HistoryKey.RoomFor(rowKey);
-        var sought = room <= HistoryKey.UsualLength ? stackalloc byte[HistoryKey.UsualLength] : new byte[room];
-        var group = HistoryKey.WriteGroup(sought, rowKey);
-        sought = sought[..HistoryKey.WriteRevision(sought, group, revision)];
-        // Newer versions come first, so the first one from here on is the newest at the revision.
-        if (!_cursor.AtOrAfter(sought) || !HistoryKey.GroupOf(_cursor.Key).SequenceEqual(sought[..group]))
+        get
         {
-            return null;
+            ObjectDisposedException.ThrowIf(_disposed, this);
+            return _cursor ??= view.Walk(Family.History, [], []);
         }
-
-        var record = RowRecord.Read(_cursor.Value);
-        return record.IsTombstone ? null : record.ToRow(key);
     }
 
-    public void Dispose() => _cursor.Dispose();
+    /// <summary>Finds the version of a row that was the newest at a revision; false when the row did not exist then.</summary>
+    /// <param name="rowKey">The row's key.</param>
+    /// <param name="present">Its present version, which is newer. It may be none if the row was removed since.</param>
+    /// <param name="revision">The revision.</param>
+    public bool FindAt(ReadOnlySpan<byte> rowKey, in RowMetadata present, long revision)
+    {
+        if (FindFormer(rowKey, present, revision))
+        {
+            return true;
+        }
+
+        Release();
+        var sought = HistoryKeyOf(rowKey, revision);
+        // Newer versions come first, so the first one from here on is the newest at the revision.
+        return History.AtOrAfter(sought) && IsOfRow(sought) && !RowRecord.Read(History.Value).IsTombstone;
+    }
+
+    /// <summary>Finds the superseded version that a revision wrote.</summary>
+    public bool FindWritten(ReadOnlySpan<byte> rowKey, in RowMetadata present, long revision) =>
+        Pin(Family.History, HistoryKeyOf(rowKey, revision)) || FindFormer(rowKey, present, revision);
+
+    /// <summary>Finds the version of one revision that another one replaced or removed.</summary>
+    public bool FindReplaced(ReadOnlySpan<byte> rowKey, long written, long replacedAt) =>
+        (view.Database.UsesFormer && PinFormer(rowKey, replacedAt)) || Pin(Family.History, HistoryKeyOf(rowKey, written));
+
+    public void Dispose()
+    {
+        _disposed = true;
+        Release();
+        _cursor?.Dispose();
+    }
+
+    private bool FindFormer(ReadOnlySpan<byte> rowKey, in RowMetadata present, long revision)
+    {
+        if (!view.Database.UsesFormer)
+        {
+            return false;
+        }
+
+        // Most readers are one version behind, and so need no cursor.
+        if (StepBack(rowKey, present, revision, most: 1))
+        {
+            return true;
+        }
+
+        // The bounds keep RocksDB from passing over the removed versions of any number of other rows.
+        var end = HistoryKeyOf(rowKey, revision);
+        using var newer = view.Walk(Family.History, HistoryKey.GroupOf(end), end);
+        return StepBack(rowKey, newer.Last() ? RowRecord.Read(newer.Value).Held : present, revision, most: int.MaxValue);
+    }
+
+    /// <summary>Goes from version to older version, until one is old enough or the next one is kept by row.</summary>
+    private bool StepBack(ReadOnlySpan<byte> rowKey, RowMetadata from, long revision, int most)
+    {
+        for (; most > 0 && from.Version > 1 && from.Created <= revision && PinFormer(rowKey, from.Revision); most--)
+        {
+            from = RowRecord.Read(_pinned.Bytes).Held;
+            if (from.Revision <= revision)
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    private ReadOnlySpan<byte> HistoryKeyOf(ReadOnlySpan<byte> rowKey, long revision)
+    {
+        var group = HistoryKey.WriteGroup(ref _sought, rowKey);
+        return _sought.AsSpan(0, HistoryKey.WriteRevision(_sought, group, revision));
+    }
+
+    private bool IsOfRow(ReadOnlySpan<byte> sought) => HistoryKey.GroupOf(History.Key).SequenceEqual(HistoryKey.GroupOf(sought));
+
+    private bool PinFormer(ReadOnlySpan<byte> rowKey, long replacedAt) => Pin(Family.Former, FormerVersions.KeyOf(ref _sought, replacedAt, rowKey));
+
+    private bool Pin(Family family, ReadOnlySpan<byte> key)
+    {
+        ObjectDisposedException.ThrowIf(_disposed, this);
+        Release();
+        _pinned = view.Database.Get(family, key, view.ReadOptions);
+        return _pinned.Found;
+    }
+
+    private void Release()
+    {
+        _pinned.Dispose();
+        _pinned = default;
+    }
 }

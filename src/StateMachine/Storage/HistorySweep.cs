@@ -19,6 +19,7 @@ internal sealed class HistorySweep(Database database)
 
     private byte[] _rowKey = new byte[RowKey.UsualLength];
     private byte[] _historyKey = new byte[HistoryKey.UsualLength];
+    private byte[] _formerKey = [];
 
     // Every change before it is gone already.
     private long _next;
@@ -102,7 +103,11 @@ internal sealed class HistorySweep(Database database)
             var group = HistoryKey.WriteGroup(ref _historyKey, rowKey);
             if (changes.Previous > 0)
             {
-                Remove(batch, group, changes.Previous);
+                if (changes.Kind == ChangeOperation.Delete || !TryRemoveFormer(batch, revision, rowKey))
+                {
+                    Remove(batch, group, changes.Previous);
+                }
+
                 removed++;
             }
 
@@ -158,6 +163,18 @@ internal sealed class HistorySweep(Database database)
         }
 
         return removed;
+    }
+
+    private bool TryRemoveFormer(WriteBatch batch, long revision, ReadOnlySpan<byte> rowKey)
+    {
+        var key = FormerVersions.KeyOf(ref _formerKey, revision, rowKey);
+        using var former = database.UsesFormer ? database.Get(Family.Former, key) : default;
+        if (former.Found)
+        {
+            database.Delete(batch, Family.Former, key);
+        }
+
+        return former.Found;
     }
 
     private void Remove(WriteBatch batch, int group, long revision) => database.Delete(

@@ -10,6 +10,7 @@ internal sealed class HistoryWalk : IPastRows
     private const int StepsBeforeSeek = 4;
 
     private readonly Cursor _cursor;
+    private readonly HistoryLookup _lookup;
     private readonly long _revision;
     private readonly bool _descending;
     private byte[] _sought = new byte[HistoryKey.UsualLength];
@@ -21,6 +22,7 @@ internal sealed class HistoryWalk : IPastRows
     // Whether the cursor stands on a version, and whether that is of the row found last.
     private bool _stands;
     private bool _isFound;
+    private bool _isLookedUp;
 
     /// <summary>Opens a walk.</summary>
     /// <param name="view">The view to walk in.</param>
@@ -34,13 +36,14 @@ internal sealed class HistoryWalk : IPastRows
         _descending = descending;
         var (lower, upper) = HistoryKey.Bounds(from, to);
         _cursor = view.Walk(Family.History, lower, upper);
+        _lookup = new HistoryLookup(view);
     }
 
     /// <summary>The row's key, without its table; valid until the next move.</summary>
-    public ReadOnlySpan<byte> Key => _key.AsSpan(0, _keyLength);
+    public ReadOnlySpan<byte> Key => RowKey.KeyOf(_key.AsSpan(0, _keyLength));
 
     /// <summary>The version's record; valid until the next move.</summary>
-    public ReadOnlySpan<byte> Value => _cursor.Value;
+    public ReadOnlySpan<byte> Value => _isLookedUp ? _lookup.Value : _cursor.Value;
 
     private ReadOnlySpan<byte> Group => _sought.AsSpan(0, _groupLength);
 
@@ -61,23 +64,23 @@ internal sealed class HistoryWalk : IPastRows
             }
 
             EnterGroup();
-            if (order == 0)
+            if (order < 0 && FindVersion())
             {
-                _stands = LeaveGroup();
-            }
-            else if (FindVersion(out _stands))
-            {
-                RowKey.MakeRoom(ref _key, _groupLength);
-                _keyLength = HistoryKey.ReadKey(_key, Group);
                 _isFound = true;
                 return true;
             }
+
+            _stands = LeaveGroup();
         }
 
         return false;
     }
 
-    public void Dispose() => _cursor.Dispose();
+    public void Dispose()
+    {
+        _cursor.Dispose();
+        _lookup.Dispose();
+    }
 
     private bool Start()
     {
@@ -93,36 +96,22 @@ internal sealed class HistoryWalk : IPastRows
         _groupLength = group.Length;
     }
 
-    /// <summary>Looks in this group for the version; if there is none, goes on to the next group.</summary>
-    /// <param name="stands">Whether the cursor stands, on the version or in the next group.</param>
-    private bool FindVersion(out bool stands)
+    /// <summary>Looks for the version of this group's row.</summary>
+    private bool FindVersion()
     {
         // Ascending, a group is entered at its newest version; descending, at its oldest.
-        var entered = HistoryKey.RevisionOf(_cursor.Key);
-        if (_descending && entered > _revision)
+        var entered = RowRecord.Read(_cursor.Value);
+        _isLookedUp = _descending || entered.Held.Revision > _revision;
+        if (_descending ? entered.Held.Created > _revision : !_isLookedUp && entered.IsTombstone)
         {
-            stands = LeaveGroup();
             return false;
         }
 
-        if (_descending || entered > _revision)
-        {
-            var length = HistoryKey.WriteRevision(_sought, _groupLength, _revision);
-            stands = _cursor.AtOrAfter(_sought.AsSpan(0, length));
-            if (!stands || !IsInGroup())
-            {
-                return false;
-            }
-        }
-
-        if (!RowRecord.Read(_cursor.Value).IsTombstone)
-        {
-            stands = true;
-            return true;
-        }
-
-        stands = LeaveGroup();
-        return false;
+        var prefix = 1 + Group[0];
+        RowKey.MakeRoom(ref _key, _groupLength);
+        Group[..prefix].CopyTo(_key);
+        _keyLength = prefix + HistoryKey.ReadKey(_key.AsSpan(prefix), Group);
+        return !_isLookedUp || _lookup.FindAt(_key.AsSpan(0, _keyLength), RowMetadata.None, _revision);
     }
 
     private bool LeaveGroup()

@@ -1,6 +1,6 @@
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>Goes through rows whose version at a revision is no longer their present one.</summary>
+/// <summary>Goes through rows that existed at a revision and were removed since. Its caller names each other row as a bound.</summary>
 internal interface IPastRows : IDisposable
 {
     /// <summary>The row's key, without its table; valid until the next move.</summary>

@@ -11,6 +11,8 @@ internal sealed class RangeWalk : IDisposable
     private readonly bool _descending;
     private readonly Cursor _present;
     private readonly IPastRows? _past;
+    private readonly HistoryLookup? _earlier;
+    private bool _isEarlier;
     private bool _started;
     private bool _hasPresent;
     private bool _onPresent;
@@ -31,13 +33,14 @@ internal sealed class RangeWalk : IDisposable
         _past = revision < view.Position.Revision
             ? ChangedRows.TryOpen(view, from, to, revision, descending) ?? (IPastRows)new HistoryWalk(view, from, to, revision, descending)
             : null;
+        _earlier = _past is null ? null : new HistoryLookup(view);
     }
 
     /// <summary>The row's key, without its table; valid until the next move.</summary>
     public ReadOnlySpan<byte> Key => _onPresent ? RowKey.KeyOf(_present.Key) : _past!.Key;
 
     /// <summary>The row; valid until the next move.</summary>
-    public RowRecord Record => RowRecord.Read(_onPresent ? _present.Value : _past!.Value);
+    public RowRecord Record => RowRecord.Read(!_onPresent ? _past!.Value : _isEarlier ? _earlier!.Value : _present.Value);
 
     /// <summary>Moves to the next row; false after the last.</summary>
     public bool Next()
@@ -54,7 +57,7 @@ internal sealed class RangeWalk : IDisposable
 
         while (true)
         {
-            // What history has of a row is older than its present version, which is old enough.
+            // The present row has its version already, so its own past is passed over.
             _onPresent = _past is null || !_past.NextBefore(_hasPresent ? _present.Key : default);
             if (!_onPresent || !_hasPresent || !_cleared.Any || !IsRemoved())
             {
@@ -69,6 +72,7 @@ internal sealed class RangeWalk : IDisposable
     {
         _present.Dispose();
         _past?.Dispose();
+        _earlier?.Dispose();
     }
 
     private bool MovePresent() => _descending ? _present.Previous() : _present.Next();
@@ -76,11 +80,18 @@ internal sealed class RangeWalk : IDisposable
     /// <summary>Whether the present row was removed together with others by then, and is not moved yet.</summary>
     private bool IsRemoved() => _cleared.RevisionOf(_present.Key, RowRecord.RevisionOf(_present.Value), _revision) > 0;
 
+    /// <summary>Passes over rows that were made later, and looks up the earlier version of a row that was only changed.</summary>
     private bool SkipNewer(bool stands)
     {
-        while (stands && _past is not null && RowRecord.RevisionOf(_present.Value) > _revision)
+        _isEarlier = false;
+        for (; stands && _earlier is not null && RowRecord.RevisionOf(_present.Value) > _revision; stands = MovePresent())
         {
-            stands = MovePresent();
+            var present = RowRecord.Read(_present.Value).Held;
+            _isEarlier = present.Created <= _revision && _earlier.FindAt(_present.Key, present, _revision);
+            if (_isEarlier)
+            {
+                break;
+            }
         }
 
         return stands;

@@ -37,7 +37,7 @@ internal sealed partial class RowChanges
         var removed = new ClearedRange(revision, from, to, from, size.Bytes);
         sizes.Change(table, new TableSize(-size.Rows, -size.Bytes));
         batch.Put(Family.Meta, removed.Key, removed.Write());
-        batch.Put(Family.Meta, MetaRecords.FormatKey, [StoreFormat.Current]);
+        UseNewestFormat();
         Cleared = Cleared.With(removed);
         _hot.Clear();
     }

@@ -14,6 +14,7 @@ internal sealed partial class RowChanges(Database database, EntryBatch batch, Ta
     private byte[] _historyKey = new byte[HistoryKey.UsualLength];
     private readonly LeaseIndex _leases = new(database, batch);
     private long _revision = revision;
+    private bool _usesFormer = database.UsesFormer;
     private bool _isLast;
     private bool _hasExpected;
 
@@ -37,6 +38,15 @@ internal sealed partial class RowChanges(Database database, EntryBatch batch, Ta
     private ReadOnlySpan<byte> FoundRecord => _stored.Found ? _stored.Bytes : _copied.Span;
 
     public TableSize SizeOf(ReadOnlySpan<byte> table) => sizes.Of(table);
+
+    public void UseNewestFormat()
+    {
+        if (!_usesFormer)
+        {
+            batch.Put(Family.Meta, MetaRecords.FormatKey, [StoreFormat.Current]);
+            _usesFormer = true;
+        }
+    }
 
     public void Begin(bool isLast) => (_isLast, _hasExpected) = (isLast, false);
 
@@ -96,7 +106,15 @@ internal sealed partial class RowChanges(Database database, EntryBatch batch, Ta
         sizes.Change(
             RowKey.TableOf(rowKey),
             before < 0 ? new TableSize(1, RowKey.KeyOf(rowKey).Length + value.Length) : new TableSize(0, value.Length - before));
-        Supersede(rowKey, _found, FoundRecord);
+        if (_usesFormer && FormerVersions.Takes(_found, after, rowKey.Length + before))
+        {
+            batch.Put(Family.Former, FormerVersions.KeyOf(ref _historyKey, after.Revision, rowKey), FoundRecord);
+        }
+        else
+        {
+            Supersede(rowKey, _found, FoundRecord);
+        }
+
         var record = _arena.Take(RowRecord.LengthOf(after, contentType, value));
         RowRecord.Write(record.Span, after, contentType, value);
         batch.Put(Family.Rows, rowKey, record.Span);
@@ -155,13 +173,13 @@ internal sealed partial class RowChanges(Database database, EntryBatch batch, Ta
         if (record.Length == ChangeList.HeaderLength)
         {
             // Versions that know no raised revisions must not open this folder any more.
-            batch.Put(Family.Meta, MetaRecords.FormatKey, [StoreFormat.Current]);
+            UseNewestFormat();
         }
     }
 
     /// <summary>The entry is written.</summary>
     /// <param name="revision">The revision that it led to.</param>
-    public void Accept(long revision) => (_isHotAhead, _written, _revision) = (false, Cleared, revision);
+    public void Accept(long revision) => (_isHotAhead, _written, _revision, database.UsesFormer) = (false, Cleared, revision, _usesFormer);
 
     /// <summary>Forgets the entry, written or not.</summary>
     public void Clear()
@@ -173,7 +191,7 @@ internal sealed partial class RowChanges(Database database, EntryBatch batch, Ta
             _isHotAhead = false;
         }
 
-        Cleared = _written;
+        (Cleared, _usesFormer) = (_written, database.UsesFormer);
         _pending.Clear();
         _fetched.Clear();
         _leases.Clear();

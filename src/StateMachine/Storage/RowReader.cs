@@ -20,11 +20,13 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         var prefix = RowKey.WritePrefix(rowKey, table);
         key.CopyTo(rowKey[prefix..]);
         rowKey = rowKey[..(prefix + key.Length)];
+        var present = RowMetadata.None;
         using (var stored = view.Database.Get(Family.Rows, rowKey, view.ReadOptions))
         {
             if (stored.Found)
             {
                 var record = RowRecord.Read(stored.Bytes);
+                present = record.Held;
                 if (record.Held.Revision <= revision)
                 {
                     return view.Cleared.RevisionOf(rowKey, record.Held.Revision, revision) > 0 ? null : record.ToRow(key);
@@ -38,7 +40,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         }
 
         _history ??= new HistoryLookup(view);
-        return _history.Find(rowKey, key, revision);
+        return _history.FindAt(rowKey, present, revision) ? RowRecord.Read(_history.Value).ToRow(key) : null;
     }
 
     public IEnumerable<Row> Range(string table, KeyRange range, long revision, bool descending = false)

@@ -22,7 +22,7 @@ internal static class SpaceReturn
     /// <summary>What a file has for each entry besides its key and value, at most.</summary>
     private const int EntryBytes = 24;
 
-    private static readonly Family[] _families = [Family.Changes, Family.History, Family.Rows, Family.Keys, Family.LeaseRows];
+    private static readonly Family[] _families = [Family.Changes, Family.Former, Family.History, Family.Rows, Family.Keys, Family.LeaseRows];
 
     /// <summary>Whether much of what is in files was removed in memory alone, where a rewrite does not see it.</summary>
     public static bool HidesMuch(Database database) => Array.Exists(

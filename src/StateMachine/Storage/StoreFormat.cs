@@ -5,7 +5,7 @@ namespace RaftCluster.StateMachine.Storage;
 /// <summary>The format of a whole store, written when it is made and checked whenever it is opened.</summary>
 internal static class StoreFormat
 {
-    /// <summary>The newest: that of a store since rows were first removed together. Until then an older version opens it.</summary>
+    /// <summary>The newest: that of a store since its first entry of format 4. Until then an older version opens it.</summary>
     public const byte Current = 3;
 
     private const byte WithoutClearings = 2;
@@ -43,6 +43,13 @@ internal static class StoreFormat
 
     /// <summary>Refuses a folder of a newer format, or of none, and brings one of an older format up to this one.</summary>
     public static void CheckAndUpgrade(Database database) => Upgrade(database, Check(database));
+
+    /// <summary>Whether a store of a known format keeps versions in <see cref="Family.Former"/>.</summary>
+    public static bool UsesFormer(Database database)
+    {
+        using var record = database.Get(Family.Meta, MetaRecords.FormatKey);
+        return Read(database.Folder, record.Bytes) > WithoutClearings;
+    }
 
     /// <summary>Where a store of a known format stands.</summary>
     public static AppliedPosition ReadPosition(Database database)

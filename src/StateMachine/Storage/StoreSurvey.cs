@@ -26,15 +26,13 @@ public sealed record StoreSurvey(AppliedPosition Position, long OldestRevision, 
             var cleared = ClearedRanges.Read(database);
             Walk(database, Family.Rows, (key, value) => Count(sizes, cleared, key, value), stop);
             var versions = 0L;
-            Walk(
-                database,
-                Family.History,
-                (_, value) =>
-                {
-                    RowRecord.Read(value);
-                    versions++;
-                },
-                stop);
+            Visit countVersion = (_, value) =>
+            {
+                RowRecord.Read(value);
+                versions++;
+            };
+            Walk(database, Family.History, countVersion, stop);
+            Walk(database, Family.Former, countVersion, stop);
             Walk(database, Family.Changes, static (_, value) => Follow(value), stop);
             foreach (var family in StoreFormat.FamiliesSince2.Except(database.Lacked))
             {

@@ -113,6 +113,8 @@ public sealed class IncrementTests : IDisposable
     {
         using var folder = new TemporaryFolder();
         using var store = RowStore.Open(folder.Sub("store"));
+        // An increment does not say when the store's format was raised, and the formats keep versions in different places.
+        store.DoEncoded(EntryCodec.EncodeTransactionOf(EntryFormats.OfNewestStore, Transaction.Of()));
         for (var i = 0; i < 5; i++)
         {
             // The leases that random operations write as rows are 1 to 3: no other may get these numbers.

@@ -190,6 +190,9 @@ internal static unsafe partial class RocksApi
     public static partial void rocksdb_writeoptions_destroy(nint options);
 
     [LibraryImport(Library)]
+    public static partial void rocksdb_writeoptions_set_memtable_insert_hint_per_batch(nint options, byte value);
+
+    [LibraryImport(Library)]
     public static partial void rocksdb_writeoptions_disable_WAL(nint options, int value);
 
     [LibraryImport(Library)]

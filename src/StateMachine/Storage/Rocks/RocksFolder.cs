@@ -5,7 +5,7 @@ namespace RaftCluster.StateMachine.Storage.Rocks;
 /// <summary>A folder that RocksDB has open, with handles of the families in it.</summary>
 internal sealed unsafe class RocksFolder : IDisposable
 {
-    /// <summary>The family that RocksDB makes by itself, and wants to be opened; nothing is in it.</summary>
+    /// <summary>The family that RocksDB makes by itself, and wants to be opened.</summary>
     public const string DefaultFamily = "default";
 
     private readonly nint[] _families;
