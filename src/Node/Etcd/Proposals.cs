@@ -1,5 +1,6 @@
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Etcd.Wire;
 using RaftCluster.Node.Retention;
 using RaftCluster.Node.Rpc;
@@ -57,12 +58,7 @@ internal sealed class Proposals(Http.Api api)
             (outcome, refusal) = await GrantAndEndAsync(call);
         }
 
-        if (outcome is not null)
-        {
-            await api.Gate.WaitForRevisionAsync(outcome.Revision, deadline.Token);
-        }
-
-        return refusal;
+        return outcome is null || await api.Gate.WaitForRevisionAsync(outcome.Revision, deadline.Token) == Passage.Open ? refusal : EtcdStatus.TimedOut;
     }
 
     /// <summary>Proposes.</summary>

@@ -48,7 +48,7 @@ internal sealed class ChangedRows : IPastRows
             rowKeys.Reverse();
         }
 
-        return new ChangedRows(new HistoryLookup(view), rowKeys, revision, descending);
+        return new ChangedRows(new HistoryLookup(view, HistoryKey.Bounds(from, to).To), rowKeys, revision, descending);
     }
 
     /// <inheritdoc/>
@@ -108,7 +108,8 @@ internal sealed class ChangedRows : IPastRows
 
                 var length = RowKey.Write(ref rowKey, changes.Table, changes.Key);
                 var changed = rowKey.AsSpan(0, length);
-                if (changed.SequenceCompareTo(from) >= 0 && changed.SequenceCompareTo(to) < 0)
+                // Only the first change of a row that existed at the revision replaces a version that old.
+                if (changes.Previous > 0 && changes.Previous <= revision && changed.SequenceCompareTo(from) >= 0 && changed.SequenceCompareTo(to) < 0)
                 {
                     known.Add(changed);
                 }

@@ -1,7 +1,9 @@
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>Finds single rows as they stood before their present version.</summary>
-internal sealed class HistoryLookup(ReadView view) : IDisposable
+/// <param name="view">The view to read in.</param>
+/// <param name="end">A key of history behind all rows that are asked for, where a search gives up; null for none.</param>
+internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDisposable
 {
     private Cursor? _cursor;
     private PinnedValue _pinned;
@@ -16,7 +18,7 @@ internal sealed class HistoryLookup(ReadView view) : IDisposable
         get
         {
             ObjectDisposedException.ThrowIf(_disposed, this);
-            return _cursor ??= view.Walk(Family.History, [], []);
+            return _cursor ??= view.Walk(Family.History, [], end);
         }
     }
 
@@ -66,8 +68,8 @@ internal sealed class HistoryLookup(ReadView view) : IDisposable
         }
 
         // The bounds keep RocksDB from passing over the removed versions of any number of other rows.
-        var end = HistoryKeyOf(rowKey, revision);
-        using var newer = view.Walk(Family.History, HistoryKey.GroupOf(end), end);
+        var sought = HistoryKeyOf(rowKey, revision);
+        using var newer = view.Walk(Family.History, HistoryKey.GroupOf(sought), sought);
         return StepBack(rowKey, newer.Last() ? RowRecord.Read(newer.Value).Held : present, revision, most: int.MaxValue);
     }
 

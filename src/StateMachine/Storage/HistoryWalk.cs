@@ -36,7 +36,7 @@ internal sealed class HistoryWalk : IPastRows
         _descending = descending;
         var (lower, upper) = HistoryKey.Bounds(from, to);
         _cursor = view.Walk(Family.History, lower, upper);
-        _lookup = new HistoryLookup(view);
+        _lookup = new HistoryLookup(view, upper);
     }
 
     /// <summary>The row's key, without its table; valid until the next move.</summary>

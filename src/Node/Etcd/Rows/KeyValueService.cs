@@ -195,8 +195,13 @@ internal sealed class KeyValueService(Http.Api api, EtcdHeaders headers, Proposa
             }
         }
 
+        if (api.Consensus.Leadership.IsRebuilding || await api.Gate.ConfirmAsync(call.Deadline.Token) != Passage.Open)
+        {
+            return isLocal ? null : EtcdStatus.TimedOut;
+        }
+
         // Other requests go on at revision 0, but programs watch from the revision of a read: it is refused if there can be none.
-        return await ConfirmAsync(call) is { } late ? (isLocal ? null : late) : await proposals.BeginAsync(call);
+        return await proposals.BeginAsync(call);
     }
 
     /// <summary>What else a put is refused with when members of an earlier version would end at its key.</summary>
