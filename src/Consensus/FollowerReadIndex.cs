@@ -22,7 +22,7 @@ internal sealed class FollowerReadIndex(PeerTable peers)
     /// <summary>Asks over a link, for the caller alone.</summary>
     /// <returns>What the other node proved; null when it does not lead, or did not answer.</returns>
     /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
-    public static async Task<LeaderProof?> AskAsync(IPeerLink link, CancellationToken cancellation)
+    public static async Task<ReadIndexReply?> AskAsync(IPeerLink link, CancellationToken cancellation)
     {
         try
         {

@@ -59,10 +59,10 @@ internal sealed class PeerService(
         return null;
     }
 
-    async ValueTask<LeaderProof?> IPeerDuties.ProveAsync(CancellationToken token)
+    async ValueTask<ReadIndexReply?> IPeerDuties.ReadIndexAsync(CancellationToken token)
     {
         await known.WaitWhileElectedAsync(token).ConfigureAwait(false);
-        return await leaderIndex.AskAsync(token).ConfigureAwait(false) is { } index ? new LeaderProof(index, log.LastIndex) : null;
+        return await leaderIndex.AskAsync(token).ConfigureAwait(false) is { } index ? new ReadIndexReply(index, log.LastIndex) : null;
     }
 
     async ValueTask<Proposal[]?[]> IPeerDuties.ProposeAsync(ProposalBatch[] batches, CancellationToken token)

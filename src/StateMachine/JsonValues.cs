@@ -16,8 +16,8 @@ public static class JsonValues
     /// <param name="right">What is named.</param>
     public static bool Holds(ReadOnlyMemory<byte> left, Comparison comparison, ReadOnlyMemory<byte> right)
     {
-        using var found = JsonText.TryParse(left);
-        using var named = JsonText.TryParse(right);
+        using var found = UserJson.TryParse(left);
+        using var named = UserJson.TryParse(right);
         return Holds(found?.RootElement ?? default, comparison, named?.RootElement ?? default);
     }
 

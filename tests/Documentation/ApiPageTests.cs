@@ -56,7 +56,7 @@ public sealed partial class ApiPageTests
         var listed = _page.Rows().Where(row => row.Length == 4 && Code().IsMatch(row[0])).ToList();
 
         Assert.Equal(
-            Enum.GetValues<ProblemCode>().Select(code => (Code: $"`{Statuses.Text(code).Code}`", Status: $"{Statuses.Of(code)}")).Order(),
+            Enum.GetValues<ProblemCode>().Select(code => (Code: $"`{HttpCodes.Text(code).Code}`", Status: $"{HttpCodes.StatusOf(code)}")).Order(),
             listed.Select(row => (Code: row[0], Status: row[1])).Order());
         Assert.All(listed, row => Assert.NotEmpty(row[2]));
     }

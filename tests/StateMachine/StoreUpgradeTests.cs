@@ -101,7 +101,7 @@ public sealed class StoreUpgradeTests : IDisposable
 
     private static byte[] FormatOf(string folder)
     {
-        var database = Database.Open(folder, new RowStoreOptions(), Opening.ReadOnly);
+        var database = Database.Open(folder, new RowStoreOptions(), OpenMode.ReadOnly);
         try
         {
             using var format = database.Get(Family.Meta, MetaRecords.FormatKey);

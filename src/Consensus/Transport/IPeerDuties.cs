@@ -26,7 +26,7 @@ internal interface IPeerDuties
     ValueTask<string?> TakeOverAsync(long term, CancellationToken token);
 
     /// <summary>Proves its own leadership with a round to the majority; null when it can't.</summary>
-    ValueTask<LeaderProof?> ProveAsync(CancellationToken token);
+    ValueTask<ReadIndexReply?> ReadIndexAsync(CancellationToken token);
 
     /// <summary>Proposes what followers were asked for, if this node leads.</summary>
     /// <returns>For each batch what became of its transactions; null when it was not taken, and the request itself should come.</returns>

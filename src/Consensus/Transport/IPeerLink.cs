@@ -31,7 +31,7 @@ internal interface IPeerLink : ICopyLink, IDisposable
     /// <summary>Asks a leader to prove its leadership by a round to the majority.</summary>
     /// <returns>What it proved; null when the other node does not lead or can't prove it now.</returns>
     /// <exception cref="PeerUnavailableException">As above.</exception>
-    ValueTask<LeaderProof?> ConfirmAsync(CancellationToken token);
+    ValueTask<ReadIndexReply?> ConfirmAsync(CancellationToken token);
 
     /// <summary>Sends a frame of a snapshot: its beginning, a chunk, or the request to install it.</summary>
     /// <param name="frame">The whole frame.</param>
@@ -88,7 +88,7 @@ internal readonly record struct StateAt(long Index, Hash128 Hash);
 /// <summary>What a leader proved by a round to the majority.</summary>
 /// <param name="Index">Its commit index before the round: a read that waits for it sees every acknowledged write.</param>
 /// <param name="LastIndex">The last index of its log after the round.</param>
-internal readonly record struct LeaderProof(long Index, long LastIndex);
+internal readonly record struct ReadIndexReply(long Index, long LastIndex);
 
 /// <summary>A piece of a snapshot's file.</summary>
 /// <param name="Term">The sender's term.</param>

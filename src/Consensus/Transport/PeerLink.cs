@@ -90,7 +90,7 @@ internal sealed class PeerLink : IPeerLink
     public ValueTask<VoteReply> VoteAsync(VoteRequest request, CancellationToken token) =>
         _votes.AskAsync(Frame.Vote(request), FrameKind.VoteReply, ReadVoteReply, _votesLimit, token);
 
-    public async ValueTask<LeaderProof?> ConfirmAsync(CancellationToken token)
+    public async ValueTask<ReadIndexReply?> ConfirmAsync(CancellationToken token)
     {
         var asked = _clocks.Asked;
         var (proof, clock) = await _questions.AskAsync(
@@ -152,10 +152,10 @@ internal sealed class PeerLink : IPeerLink
     private static string? ReadTakeOverReply(ReadOnlyMemory<byte> body) =>
         body.IsEmpty ? null : System.Text.Encoding.UTF8.GetString(body.Span);
 
-    private static (LeaderProof? Proof, long Clock) ReadConfirmReply(ReadOnlyMemory<byte> body)
+    private static (ReadIndexReply? Proof, long Clock) ReadConfirmReply(ReadOnlyMemory<byte> body)
     {
         var reader = new FrameReader(body.Span);
-        var proof = new LeaderProof(reader.Int64(), reader.Int64());
+        var proof = new ReadIndexReply(reader.Int64(), reader.Int64());
         return (proof.Index > 0 ? proof : null, reader.Remaining > 0 ? reader.Int64() : 0);
     }
 }

@@ -16,7 +16,7 @@ namespace RaftCluster.Node.Consensus.Transport;
 /// so that frames which waited in a broken one can't speak after it.
 /// </summary>
 internal sealed partial class PeerServer(
-    PeerIdentity identity, CallerMembership belonging, PeerClocks clocks, ConsensusOptions options, ILogger logger)
+    PeerIdentity identity, CallerMembership callers, PeerClocks clocks, ConsensusOptions options, ILogger logger)
 {
     private const string NotNow = "is starting or stopping";
 
@@ -87,7 +87,7 @@ internal sealed partial class PeerServer(
             return;
         }
 
-        var standing = belonging.Of(hello.From, hello.Configuration);
+        var standing = callers.Of(hello.From, hello.Configuration);
         if (standing is CallerStanding.Removed removed)
         {
             var message = ConsensusNode.RemovalOf(hello.From, removed.By);
@@ -126,7 +126,7 @@ internal sealed partial class PeerServer(
                     throw new ConnectionAbortedException("superseded by a newer connection");
                 }
 
-                if (belonging.Of(hello.From, hello.Configuration) is not CallerStanding.Answered)
+                if (callers.Of(hello.From, hello.Configuration) is not CallerStanding.Answered)
                 {
                     throw new ConnectionAbortedException("it was removed meanwhile, and is told so when it connects again");
                 }
@@ -172,7 +172,7 @@ internal sealed partial class PeerServer(
 
         hello = Frame.ReadHello(frame.Body.Span);
         if (options.Protection?.Doubt(
-            connection.Features.Get<ITlsConnectionFeature>()?.ClientCertificate, hello.From, belonging.Find(hello.From)) is { } doubt)
+            connection.Features.Get<ITlsConnectionFeature>()?.ClientCertificate, hello.From, callers.Find(hello.From)) is { } doubt)
         {
             return doubt;
         }
@@ -185,7 +185,7 @@ internal sealed partial class PeerServer(
             _ when hello.ClusterId != identity.ClusterId =>
                 $"{identity.NodeId} is of cluster {identity.ClusterId:x16}, not {hello.ClusterId:x16}",
             _ when hello.To != identity.NodeId => $"this address is {identity.NodeId}'s, not {hello.To}'s",
-            _ when hello.From == identity.NodeId || belonging.Of(hello.From, hello.Configuration) is CallerStanding.Stranger =>
+            _ when hello.From == identity.NodeId || callers.Of(hello.From, hello.Configuration) is CallerStanding.Stranger =>
                 $"{hello.From} is not another member of this cluster",
             _ when Volatile.Read(ref _raft) is null => $"{identity.NodeId} {NotNow}",
             _ => null,
@@ -204,7 +204,7 @@ internal sealed partial class PeerServer(
                 return Frame.VoteReply(await _duties!.VoteAsync(caller, Frame.ReadVote(frame.Body.Span), token).ConfigureAwait(false));
 
             case (PeerChannel.Questions, FrameKind.Confirm):
-                var proof = await _duties!.ProveAsync(token).ConfigureAwait(false) ?? default;
+                var proof = await _duties!.ReadIndexAsync(token).ConfigureAwait(false) ?? default;
                 return Frame.Numbers(FrameKind.ConfirmReply, proof.Index, proof.LastIndex, clocks.Now);
 
             case (PeerChannel.Orders, FrameKind.TakeOver):

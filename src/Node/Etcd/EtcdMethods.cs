@@ -19,7 +19,7 @@ internal sealed class EtcdMethods
     private readonly LeaderCalls _leader;
 
     /// <param name="api">What the node consists of.</param>
-    public EtcdMethods(Http.Api api)
+    public EtcdMethods(Http.HttpServices api)
     {
         var headers = new EtcdHeaders(api.Options.Node, api.History, api.Consensus);
         var proposals = new Proposals(api);

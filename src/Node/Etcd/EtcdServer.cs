@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Etcd;
 
 /// <summary>Answers clients of etcd, on the port of the HTTP API: gRPC, the JSON gateway, and what tools ask before they begin.</summary>
 /// <param name="api">What the node consists of.</param>
-internal sealed class EtcdServer(Http.Api api)
+internal sealed class EtcdServer(Http.HttpServices api)
 {
     private const string GrpcRoot = "/etcdserverpb.";
     private const string VersionPath = "/version";

@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Etcd;
 
 /// <summary>The way of a request that the leader alone can answer: a follower sends it on as it came, and hands the answer back.</summary>
 /// <param name="api">What the node consists of.</param>
-internal sealed class LeaderCalls(Http.Api api)
+internal sealed class LeaderCalls(Http.HttpServices api)
 {
     /// <summary>Stands for an answer that the leader has to give. No client ever sees it.</summary>
     public static readonly EtcdStatus AskLeader = new(StatusCode.Unavailable, "");

@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Host;
 /// <param name="listener">The port.</param>
 /// <param name="keeper">Keeps an idle node's staleness known.</param>
 /// <param name="ending">Ends the requests that wait.</param>
-internal sealed class ApiServer(Http.Api api, ApiListener listener, FreshnessKeeper keeper, CancellationTokenSource ending) : IAsyncDisposable
+internal sealed class ApiServer(Http.HttpServices api, ApiListener listener, FreshnessKeeper keeper, CancellationTokenSource ending) : IAsyncDisposable
 {
     /// <summary>How long requests may go on undisturbed once the node does not lead and nobody new comes: a write takes milliseconds.</summary>
     private static readonly TimeSpan _longestRest = TimeSpan.FromMilliseconds(250);

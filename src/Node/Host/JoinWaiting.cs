@@ -71,14 +71,14 @@ internal sealed class JoinWaiting(NodeOptions options, TimeProvider time) : IDis
             : isProbe ? Encoding.UTF8.GetBytes($"[-]joined: {why}\nreadyz failed\n")
             : JsonText.Write(json =>
             {
-                var (code, title) = Statuses.Text(ProblemCode.NotCaughtUp);
+                var (code, title) = HttpCodes.Text(ProblemCode.NotCaughtUp);
                 json.WriteStartObject();
                 json.WriteString("type", $"/problems/{code}");
                 json.WriteString("title", title);
                 json.WriteNumber("status", response.StatusCode);
                 json.WriteString("detail", why);
                 json.WriteString("code", code);
-                json.WriteString("outcome", Statuses.Text(ProblemOutcome.NotApplied));
+                json.WriteString("outcome", HttpCodes.Text(ProblemOutcome.NotApplied));
                 json.WriteBoolean("retryable", true);
                 json.WriteEndObject();
             }),

@@ -68,7 +68,7 @@ internal sealed partial class NodeHost
         var health = new Health(consensus, store, checkWritable, time) { Ending = ending.Token };
         var feeds = new ChangeHub(consensus, store, FeedLimits.Of(options), time, history.CursorMark);
         var reads = new LongReads();
-        var api = new Http.Api
+        var api = new Http.HttpServices
         {
             Options = options,
             History = history,
@@ -117,7 +117,7 @@ internal sealed partial class NodeHost
         }
     }
 
-    private static void Measure(Http.Api api, NodeConnections connections)
+    private static void Measure(Http.HttpServices api, NodeConnections connections)
     {
         var (metrics, options) = (api.Diagnosis.Metrics, api.Options);
         metrics.Add(

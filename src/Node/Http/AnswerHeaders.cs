@@ -65,7 +65,7 @@ internal sealed class AnswerHeaders(string node, IClusterStatus consensus, Fresh
         {
             text = new LeadershipText(
                 leadership,
-                Statuses.Text(leadership.Role),
+                HttpCodes.Text(leadership.Role),
                 leadership.Leader?.Id,
                 leadership.Term.ToString(CultureInfo.InvariantCulture));
             _leadership = text;

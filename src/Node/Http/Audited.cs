@@ -52,8 +52,8 @@ internal static partial class Audited
                     json.WriteString("method", call.Method);
                     json.WriteString("path", call.Target.Path);
                     json.WriteString("outcome", AuditLog.NotApplied);
-                    json.WriteNumber("status", Statuses.Of(problem.Code));
-                    json.WriteString("problem", Statuses.Text(problem.Code).Code);
+                    json.WriteNumber("status", HttpCodes.StatusOf(problem.Code));
+                    json.WriteString("problem", HttpCodes.Text(problem.Code).Code);
                     if (leftOut > 0)
                     {
                         json.WriteNumber("leftOut", leftOut);
@@ -135,7 +135,7 @@ internal static partial class Audited
 
         if (call.Refused is { } refused)
         {
-            return (Statuses.Text(refused.Outcome), Statuses.Text(refused.Code).Code);
+            return (HttpCodes.Text(refused.Outcome), HttpCodes.Text(refused.Code).Code);
         }
 
         return call.Response.StatusCode switch

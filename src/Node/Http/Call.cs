@@ -14,14 +14,14 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Http;
 
 /// <summary>One request on its way to one answer.</summary>
-internal sealed class Call(HttpContext http, Api api, RequestTarget target) : RequestContext
+internal sealed class Call(HttpContext http, HttpServices api, RequestTarget target) : RequestContext
 {
     /// <summary>Null until the terms are read.</summary>
     private RequestTerms? _terms;
     private QueryParameters _query;
     private int _keyStart = target.Path.Length;
 
-    public Api Api => api;
+    public HttpServices Api => api;
 
     public override NodeServices Node => api;
 
@@ -190,7 +190,7 @@ internal sealed class Call(HttpContext http, Api api, RequestTarget target) : Re
             return default;
         }
 
-        var status = problem.Status ?? Statuses.Of(problem.Code);
+        var status = problem.Status ?? HttpCodes.StatusOf(problem.Code);
         var revision = problem.Revision ?? api.Store.Applied.Revision;
         Response.Clear();
         SetHeaders(status, revision);
@@ -274,7 +274,7 @@ internal sealed class Call(HttpContext http, Api api, RequestTarget target) : Re
     /// <summary>Writes a problem as a JSON object.</summary>
     public void Write(Utf8JsonWriter json, Problem problem, int status, long revision)
     {
-        var (code, title) = Statuses.Text(problem.Code);
+        var (code, title) = HttpCodes.Text(problem.Code);
         json.WriteStartObject();
         json.WriteString("type", $"/problems/{code}");
         json.WriteString("title", title);
@@ -282,7 +282,7 @@ internal sealed class Call(HttpContext http, Api api, RequestTarget target) : Re
         json.WriteString("detail", problem.Detail);
         json.WriteString("instance", target.Path);
         json.WriteString("code", code);
-        json.WriteString("outcome", Statuses.Text(problem.Outcome));
+        json.WriteString("outcome", HttpCodes.Text(problem.Outcome));
         json.WriteBoolean("retryable", problem.Retryable);
         if (problem.Field is not null)
         {

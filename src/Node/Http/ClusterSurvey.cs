@@ -39,7 +39,7 @@ internal sealed class ClusterSurvey
         await call.EndAsync(body);
     }
 
-    private Task<byte[]> NewestAsync(Api api)
+    private Task<byte[]> NewestAsync(HttpServices api)
     {
         lock (_gate)
         {
@@ -53,7 +53,7 @@ internal sealed class ClusterSurvey
         }
     }
 
-    private static async Task<byte[]> MakeAsync(Api api)
+    private static async Task<byte[]> MakeAsync(HttpServices api)
     {
         var at = api.Time.GetUtcNow();
         var members = api.Consensus.Status.Members;
@@ -92,7 +92,7 @@ internal sealed class ClusterSurvey
         return body.WrittenSpan.ToArray();
     }
 
-    private static async Task<(byte[]? View, string? Failure, TimeSpan Took)> AskAsync(Api api, Member member)
+    private static async Task<(byte[]? View, string? Failure, TimeSpan Took)> AskAsync(HttpServices api, Member member)
     {
         var begun = api.Time.GetTimestamp();
         using var limit = new CancellationTokenSource(TimeLimit, api.Time);
@@ -118,7 +118,7 @@ internal sealed class ClusterSurvey
     }
 
     /// <summary>Why an answer is not that member's view: its address may have gone to somebody else.</summary>
-    private static string? Fault(Api api, Member member, byte[] answer)
+    private static string? Fault(HttpServices api, Member member, byte[] answer)
     {
         try
         {

@@ -30,10 +30,10 @@ internal static class ClusterView
     }
 
     /// <summary>The cluster's id, as it is shown.</summary>
-    public static string IdOf(Api api) => api.History.ClusterId.ToString("x16", CultureInfo.InvariantCulture);
+    public static string IdOf(HttpServices api) => api.History.ClusterId.ToString("x16", CultureInfo.InvariantCulture);
 
     /// <summary>How a node sees the cluster now.</summary>
-    public static async ValueTask<byte[]> ReadAsync(Api api, CancellationToken aborted)
+    public static async ValueTask<byte[]> ReadAsync(HttpServices api, CancellationToken aborted)
     {
         var space = api.Space;
         var usage = space is null ? null : await space.UsageAsync(aborted);
@@ -47,7 +47,7 @@ internal static class ClusterView
             json.WriteString("name", api.Options.Cluster);
             json.WriteNumber("epoch", api.History.Epoch);
             json.WriteString("node", status.Self.Id);
-            json.WriteString("role", Statuses.Text(status.Role));
+            json.WriteString("role", HttpCodes.Text(status.Role));
             json.WritePropertyName("leader");
             Call.WriteLeader(json, status.Leader);
             json.WriteNumber("term", status.Term);
@@ -64,7 +64,7 @@ internal static class ClusterView
             json.WriteNumber("pid", Environment.ProcessId);
             json.WriteNumber("stateVersion", status.StateVersion);
             json.WriteNumber("ownStateVersion", status.OwnStateVersion);
-            json.WriteString("failover", Statuses.Text(status.Failover));
+            json.WriteString("failover", HttpCodes.Text(status.Failover));
             json.WriteBoolean("drained", status.IsDrained);
             if (status.RebuildReason is { } lost)
             {
@@ -97,7 +97,7 @@ internal static class ClusterView
         return body.WrittenSpan.ToArray();
     }
 
-    private static void WriteLoad(Utf8JsonWriter json, Api api)
+    private static void WriteLoad(Utf8JsonWriter json, HttpServices api)
     {
         var load = api.Diagnosis.Load;
         json.WriteStartObject("load");

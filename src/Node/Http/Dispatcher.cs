@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Http;
 /// The end of the server's pipeline: one request in, one answer out. It stands where routing, model binding and
 /// result objects would, which cost more than a small write does.
 /// </summary>
-internal sealed partial class Dispatcher(Api api)
+internal sealed partial class Dispatcher(HttpServices api)
 {
     /// <summary>The longest address: room for two keys of full length and a page token, each byte percent-encoded.</summary>
     public const int LongestAddress = 16 << 10;

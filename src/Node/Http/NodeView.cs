@@ -60,7 +60,7 @@ internal static class NodeView
         return call.EndAsync(Encoding.UTF8.GetBytes(string.Concat(call.Api.Diagnosis.Log.Read((int)lines))));
     }
 
-    private static void WriteProgram(Utf8JsonWriter json, Api api)
+    private static void WriteProgram(Utf8JsonWriter json, HttpServices api)
     {
         json.WriteString("node", api.Options.Node);
         json.WriteString("version", Product.Version);
@@ -73,7 +73,7 @@ internal static class NodeView
         json.WriteString("clockSource", NodeDiagnosis.ClockSource());
     }
 
-    private static void WriteMeasures(Utf8JsonWriter json, Api api)
+    private static void WriteMeasures(Utf8JsonWriter json, HttpServices api)
     {
         json.WritePropertyName("sync");
         Write(json, api.Diagnosis.Syncs.Read());
@@ -107,7 +107,7 @@ internal static class NodeView
         json.WriteEndObject();
     }
 
-    private static void WriteHistory(Utf8JsonWriter json, Api api)
+    private static void WriteHistory(Utf8JsonWriter json, HttpServices api)
     {
         var history = KeptHistory.Of(api);
         json.WriteStartObject("history");

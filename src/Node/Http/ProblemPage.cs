@@ -19,11 +19,11 @@ internal static class ProblemPage
         var name = call.Target.Path[Root.Length..];
         foreach (var code in Enum.GetValues<ProblemCode>())
         {
-            var (text, title) = Statuses.Text(code);
+            var (text, title) = HttpCodes.Text(code);
             if (text == name)
             {
                 call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
-                return call.EndJsonAsync($"{{\"code\":\"{text}\",\"status\":{Statuses.Of(code)},\"title\":\"{title}\"}}");
+                return call.EndJsonAsync($"{{\"code\":\"{text}\",\"status\":{HttpCodes.StatusOf(code)},\"title\":\"{title}\"}}");
             }
         }
 

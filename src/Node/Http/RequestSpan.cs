@@ -86,7 +86,7 @@ internal static class RequestSpan
         if (call.IsOfRows)
         {
             _ = call.IsWrite
-                ? span.SetTag(SpanAttributes.Durability, Statuses.Text(call.Terms.Durability))
+                ? span.SetTag(SpanAttributes.Durability, HttpCodes.Text(call.Terms.Durability))
                 : span.SetTag(SpanAttributes.Consistency, ReadAdmission.Word(call.Terms.Consistency));
         }
 
@@ -108,10 +108,10 @@ internal static class RequestSpan
             _ = span.SetTag(SpanAttributes.Replayed, true);
         }
 
-        var problem = call.Refused is { } refused ? Statuses.Text(refused.Code).Code : null;
+        var problem = call.Refused is { } refused ? HttpCodes.Text(refused.Code).Code : null;
         if (problem is not null)
         {
-            _ = span.SetTag(SpanAttributes.Problem, problem).SetTag(SpanAttributes.Outcome, Statuses.Text(call.Refused!.Outcome));
+            _ = span.SetTag(SpanAttributes.Problem, problem).SetTag(SpanAttributes.Outcome, HttpCodes.Text(call.Refused!.Outcome));
         }
 
         var status = call.Response.StatusCode;

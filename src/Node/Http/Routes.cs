@@ -108,13 +108,13 @@ internal static class Routes
     private static readonly Route[] _fixed =
     [
         Changes,
-        new("/v1/snapshot", GetWithoutHead(Audited.As("backup", Snapshot.AnswerAsync), HistorySpec.BackUp)),
+        new("/v1/snapshot", GetWithoutHead(Audited.As("backup", SendBackup.AnswerAsync), HistorySpec.BackUp)),
         new("/v1/compact", Post(Audited.As("compact", CompactHistory.AnswerAsync), HistorySpec.Compact)),
         new("/v1/conflicts", Get(ConflictList.AnswerAsync, ConflictSpec.List)) { ToRead = Right.Read, Limit = ConflictList.Limit },
         new("/v1/tables", Get(ReadTables.AnswerAsync, TableSpec.List)) { ToRead = Right.Read },
         new("/v1/txn", Post(Transact.AnswerAsync, TransactionSpec.Post))
         { ForSites = SiteAccess.OfTransactions, IsOfRows = true, ToWrite = Right.Read, Limit = Authorization.OfNone },
-        new("/v1/batch", Post(WriteBatch.AnswerAsync, BatchSpec.Post))
+        new("/v1/batch", Post(PostBatch.AnswerAsync, BatchSpec.Post))
         { ForSites = SiteAccess.OfTransactions, IsOfRows = true, ToWrite = Right.Write, Limit = Authorization.OfNone },
         new("/v1/sites", Get(SiteList.AnswerAsync, SiteSpec.List)) { ToRead = Right.Monitor },
         new("/v1/tokens", Get(ReadTokens.AnswerAsync, TokenSpec.List)),
@@ -128,9 +128,9 @@ internal static class Routes
             Post(Audited.As("member.add", ChangeMembers.AddAsync), MemberSpec.Add))
         { ToRead = Right.Monitor },
         new("/v1/cluster/leader", Post(Audited.As("leader.transfer", LeaderTransfer.AnswerAsync), ClusterSpec.Transfer)),
-        new("/v1/cluster/failover", Post(Audited.As("failover", NodeDuty.FailOverAsync), ClusterSpec.FailOver)),
-        new("/v1/cluster/drain", Post(Audited.As("node.drain", NodeDuty.DrainAsync), ClusterSpec.Drain)),
-        new("/v1/cluster/undrain", Post(Audited.As("node.undrain", NodeDuty.UndrainAsync), ClusterSpec.Undrain)),
+        new("/v1/cluster/failover", Post(Audited.As("failover", ChangeLeadership.FailOverAsync), ClusterSpec.FailOver)),
+        new("/v1/cluster/drain", Post(Audited.As("node.drain", ChangeLeadership.DrainAsync), ClusterSpec.Drain)),
+        new("/v1/cluster/undrain", Post(Audited.As("node.undrain", ChangeLeadership.UndrainAsync), ClusterSpec.Undrain)),
         new("/v1/node", Get(NodeView.AnswerAsync, NodeSpec.Get)) { ToRead = Right.Monitor },
         new("/v1/node/log", Get(NodeView.AnswerLogAsync, NodeSpec.GetLog)) { ToRead = Right.Monitor },
         new("/livez", Get(HealthPages.AnswerLiveAsync, NodeSpec.GetLive)) { ToRead = Right.None },

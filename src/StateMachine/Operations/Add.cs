@@ -101,7 +101,7 @@ public abstract partial record Operation
 
         private OperationResult.Added? AddToColumn(Overlay rows, Row? row, string column)
         {
-            using var json = JsonText.TryParse(row?.Value ?? NoObject);
+            using var json = UserJson.TryParse(row?.Value ?? NoObject);
             if (json?.RootElement.ValueKind != JsonValueKind.Object)
             {
                 rows.Fail(FailureKind.NotAnObject, "the row's value is no JSON object");
@@ -120,7 +120,7 @@ public abstract partial record Operation
 
             var patch = new ArrayBufferWriter<byte>();
             patch.Write("{"u8);
-            JsonText.WriteString(patch, column);
+            UserJson.WriteString(patch, column);
             patch.Write(":"u8);
             patch.Write(sum);
             patch.Write("}"u8);

@@ -60,8 +60,8 @@ public abstract partial record Operation
         /// <returns>The row's version; null when the transaction fails.</returns>
         internal static long? Merge(Overlay rows, string table, Row row, ReadOnlyMemory<byte> with, bool keepNulls)
         {
-            using var target = JsonText.TryParse(row.Value);
-            using var patch = JsonText.TryParse(with);
+            using var target = UserJson.TryParse(row.Value);
+            using var patch = UserJson.TryParse(with);
             if (target?.RootElement.ValueKind != JsonValueKind.Object || patch?.RootElement.ValueKind != JsonValueKind.Object)
             {
                 rows.Fail(

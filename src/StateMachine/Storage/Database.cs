@@ -60,11 +60,11 @@ internal sealed unsafe partial class Database
     /// <param name="options">Its share of the machine.</param>
     /// <param name="opening">What is done with a folder that holds no store, and what may be done with one that does.</param>
     /// <exception cref="StorageException">It can't be used, a newer version made it, or it is damaged.</exception>
-    public static Database Open(string folder, RowStoreOptions options, Opening opening = Opening.OrMake)
+    public static Database Open(string folder, RowStoreOptions options, OpenMode opening = OpenMode.OrMake)
     {
         try
         {
-            if (opening == Opening.OrMake)
+            if (opening == OpenMode.OrMake)
             {
                 Directory.CreateDirectory(folder);
             }
@@ -82,7 +82,7 @@ internal sealed unsafe partial class Database
         }
     }
 
-    private static Database OpenRocks(string folder, RowStoreOptions options, Opening opening)
+    private static Database OpenRocks(string folder, RowStoreOptions options, OpenMode opening)
     {
         // What is opened with these copies them, or keeps them alive by itself.
         using var tuning = new DatabaseTuning(options, opening);
@@ -91,13 +91,13 @@ internal sealed unsafe partial class Database
         {
             space.Join(tuning.Store);
             var lacked = CheckFamilies(folder, tuning.Store, opening);
-            Family[] present = [.. Enum.GetValues<Family>().Where(family => opening != Opening.ReadOnly || !lacked.Contains(family))];
+            Family[] present = [.. Enum.GetValues<Family>().Where(family => opening != OpenMode.ReadOnly || !lacked.Contains(family))];
             var rocks = RocksFolder.Open(
                 folder,
                 tuning.Store,
                 [.. present.Select(StoredNameOf)],
                 [.. present.Select(tuning.For)],
-                readOnly: opening == Opening.ReadOnly);
+                readOnly: opening == OpenMode.ReadOnly);
             var opened = new Database(folder, rocks, present, space, lacked);
             space = null;
             return opened;
@@ -288,11 +288,11 @@ internal sealed unsafe partial class Database
     private static string StoredNameOf(Family family) => family == Family.Former ? RocksFolder.DefaultFamily : NameOf(family);
 
     /// <returns>Those that are missing, and may be: all of a store that is yet to be made, some of an older format.</returns>
-    private static HashSet<Family> CheckFamilies(string folder, nint options, Opening opening)
+    private static HashSet<Family> CheckFamilies(string folder, nint options, OpenMode opening)
     {
         if (!File.Exists(Path.Combine(folder, "CURRENT")))
         {
-            if (opening == Opening.OrMake)
+            if (opening == OpenMode.OrMake)
             {
                 return [.. Enum.GetValues<Family>()];
             }
@@ -315,7 +315,7 @@ internal sealed unsafe partial class Database
             lacked.Remove(family);
         }
 
-        if (opening != Opening.OrMake && !lacked.IsSubsetOf(StoreFormat.FamiliesSince2))
+        if (opening != OpenMode.OrMake && !lacked.IsSubsetOf(StoreFormat.FamiliesSince2))
         {
             throw StoreFormat.Lacks(folder, lacked);
         }

@@ -20,15 +20,15 @@ internal sealed class DatabaseTuning : IDisposable
     private readonly nint _cache;
     private readonly List<nint> _made = [];
 
-    public DatabaseTuning(RowStoreOptions options, Opening opening)
+    public DatabaseTuning(RowStoreOptions options, OpenMode opening)
     {
         _options = options;
         // Lock-free reads, unlike the LRU cache; 0 lets it find out how large entries are. All families share it.
         _cache = RocksApi.rocksdb_cache_create_hyper_clock((nuint)options.BlockCacheBytes, estimatedEntryCharge: 0);
         Default = Create();
         Store = Create();
-        RocksApi.rocksdb_options_set_create_if_missing(Store, Flag(opening == Opening.OrMake));
-        RocksApi.rocksdb_options_set_create_missing_column_families(Store, Flag(opening != Opening.ReadOnly));
+        RocksApi.rocksdb_options_set_create_if_missing(Store, Flag(opening == OpenMode.OrMake));
+        RocksApi.rocksdb_options_set_create_missing_column_families(Store, Flag(opening != OpenMode.ReadOnly));
         RocksApi.rocksdb_options_set_max_open_files(Store, options.MaximumOpenFiles);
         // Write out steadily, so that a flush does not end in one long wait for the disk.
         RocksApi.rocksdb_options_set_bytes_per_sync(Store, 1 << 20);

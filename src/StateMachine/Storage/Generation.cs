@@ -46,12 +46,12 @@ internal sealed class Generation : IDisposable
 
     /// <summary>Opens a folder.</summary>
     /// <exception cref="StorageException">It can't be used, a newer version of this code wrote it, or it is damaged.</exception>
-    public static Generation Open(string folder, RowStoreOptions options, Opening opening)
+    public static Generation Open(string folder, RowStoreOptions options, OpenMode opening)
     {
         var database = Database.Open(folder, options, opening);
         try
         {
-            if (opening == Opening.OrMake)
+            if (opening == OpenMode.OrMake)
             {
                 StoreFormat.CheckOrMake(database);
             }

@@ -26,7 +26,7 @@ public sealed class HistoryReplay : IDisposable
     /// <summary>Opens the store in a folder.</summary>
     /// <exception cref="StorageException">It can't be used, or is damaged.</exception>
     public static HistoryReplay Open(string folder) =>
-        new(Generation.Open(Path.GetFullPath(folder), new RowStoreOptions(), Opening.Existing));
+        new(Generation.Open(Path.GetFullPath(folder), new RowStoreOptions(), OpenMode.Existing));
 
     /// <summary>Begins a transaction.</summary>
     /// <exception cref="HistoryMismatchException">It is not the next one.</exception>

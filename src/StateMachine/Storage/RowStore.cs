@@ -69,7 +69,7 @@ public sealed partial class RowStore : IStateMachine
     public static RowStore Open(string folder, RowStoreOptions? options = null)
     {
         options ??= new RowStoreOptions();
-        return new RowStore(Generation.Open(Path.GetFullPath(folder), options, Opening.OrMake), options);
+        return new RowStore(Generation.Open(Path.GetFullPath(folder), options, OpenMode.OrMake), options);
     }
 
     /// <summary>Tells where a copy made by <see cref="Checkpoint"/> stands. The folder is only read.</summary>
@@ -209,7 +209,7 @@ public sealed partial class RowStore : IStateMachine
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         ThrowIfBroken();
-        var next = Generation.Open(Path.GetFullPath(folder), _options, Opening.Existing);
+        var next = Generation.Open(Path.GetFullPath(folder), _options, OpenMode.Existing);
         var before = _view;
         if (next.Start.Index < before.Position.Index)
         {

@@ -60,7 +60,7 @@ internal static class StoreCopy
     /// <exception cref="StorageException">It is damaged, or a newer version of this code made it.</exception>
     public static Database OpenToLook(string folder)
     {
-        var database = Database.Open(folder, Glance, Opening.ReadOnly);
+        var database = Database.Open(folder, Glance, OpenMode.ReadOnly);
         try
         {
             StoreFormat.Check(database);

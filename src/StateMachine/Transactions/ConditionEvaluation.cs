@@ -78,9 +78,9 @@ internal static class ConditionEvaluation
 
     private static bool HasColumn(Condition condition, Row? row)
     {
-        using var found = row is null ? null : JsonText.TryParse(row.Value);
-        using var named = JsonText.TryParse(condition.Operand);
-        using var missing = condition.Missing.IsEmpty ? null : JsonText.TryParse(condition.Missing);
+        using var found = row is null ? null : UserJson.TryParse(row.Value);
+        using var named = UserJson.TryParse(condition.Operand);
+        using var missing = condition.Missing.IsEmpty ? null : UserJson.TryParse(condition.Missing);
         var column = default(JsonElement);
         if (found?.RootElement.ValueKind == JsonValueKind.Object
             && !found.RootElement.TryGetProperty(condition.Column!, out column))

@@ -31,7 +31,7 @@ public sealed class OpenApiTests
             .GetProperty("properties").GetProperty("code").GetProperty("enum").EnumerateArray().Select(code => code.GetString()!);
 
         Assert.Equal(
-            Enum.GetValues<ProblemCode>().Select(code => Statuses.Text(code).Code).Order(StringComparer.Ordinal),
+            Enum.GetValues<ProblemCode>().Select(code => HttpCodes.Text(code).Code).Order(StringComparer.Ordinal),
             written.Order(StringComparer.Ordinal));
     }
 
@@ -109,9 +109,9 @@ public sealed class OpenApiTests
         await using var node = await TestNode.LeaderAsync();
         foreach (var code in Enum.GetValues<ProblemCode>())
         {
-            var answer = await node.GetAsync($"/problems/{Statuses.Text(code).Code}");
+            var answer = await node.GetAsync($"/problems/{HttpCodes.Text(code).Code}");
 
-            Assert.Equal((200, Statuses.Of(code)), (answer.Status, answer.Json.GetProperty("status").GetInt32()));
+            Assert.Equal((200, HttpCodes.StatusOf(code)), (answer.Status, answer.Json.GetProperty("status").GetInt32()));
         }
     }
 
@@ -163,7 +163,7 @@ public sealed class OpenApiTests
         var named = ApiDocument.Operations.SelectMany(operation => operation.Json.GetProperty("responses").EnumerateObject())
             .SelectMany(response => ApiDocument.CodesOf(response.Value));
 
-        Assert.Empty(Enum.GetValues<ProblemCode>().Select(code => Statuses.Text(code).Code).Except(named));
+        Assert.Empty(Enum.GetValues<ProblemCode>().Select(code => HttpCodes.Text(code).Code).Except(named));
     }
 
     [Fact]

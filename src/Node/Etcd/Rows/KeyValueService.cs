@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Etcd.Rows;
 /// <param name="api">What the node consists of.</param>
 /// <param name="headers">Makes the answers' headers.</param>
 /// <param name="proposals">Proposes what changes something.</param>
-internal sealed class KeyValueService(Http.Api api, EtcdHeaders headers, Proposals proposals)
+internal sealed class KeyValueService(Http.HttpServices api, EtcdHeaders headers, Proposals proposals)
 {
     /// <summary>The method that does several things together.</summary>
     public const string Transact = "/etcdserverpb.KV/Txn";

@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Etcd.Upkeep;
 /// <param name="api">What the node consists of.</param>
 /// <param name="headers">Makes the answers' headers.</param>
 /// <param name="rows">Tells whether what this node knows is the newest.</param>
-internal sealed class ClusterService(Http.Api api, EtcdHeaders headers, KeyValueService rows)
+internal sealed class ClusterService(Http.HttpServices api, EtcdHeaders headers, KeyValueService rows)
 {
     private static readonly EtcdStatus _noAddition = EtcdStatus.Unsupported("raftcluster: 'raftctl member add' adds a member, or its own option --join");
 

@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Etcd.Upkeep;
 
 /// <summary>gRPC's own service <c>Health</c>, which probes and balancers ask (grpc/grpc, doc/health-checking.md).</summary>
 /// <param name="api">What the node consists of.</param>
-internal sealed class HealthService(Http.Api api)
+internal sealed class HealthService(Http.HttpServices api)
 {
     private static readonly EtcdStatus _unknown = new(StatusCode.NotFound, "unknown service");
     private static readonly TimeSpan _period = TimeSpan.FromSeconds(1);

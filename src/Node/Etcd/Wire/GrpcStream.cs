@@ -182,7 +182,7 @@ internal sealed class GrpcStream(HttpContext http, MessageRoom room) : IEtcdStre
     public static void Refuse(HttpContext http, Problem problem)
     {
         http.Response.ContentType = ContentType;
-        var code = (problem.Status ?? Statuses.Of(problem.Code)) switch
+        var code = (problem.Status ?? HttpCodes.StatusOf(problem.Code)) switch
         {
             StatusCodes.Status400BadRequest => StatusCode.InvalidArgument,
             StatusCodes.Status401Unauthorized => StatusCode.Unauthenticated,

@@ -102,7 +102,7 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark) : 
         var data = new ArrayBufferWriter<byte>(512);
         using (var json = new Utf8JsonWriter(data, JsonText.Options))
         {
-            call.Write(json, problem, Statuses.Of(problem.Code), revision);
+            call.Write(json, problem, HttpCodes.StatusOf(problem.Code), revision);
         }
 
         // Behind the brace.

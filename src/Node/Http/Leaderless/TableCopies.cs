@@ -41,7 +41,7 @@ internal static class TableCopies
     }
 
     /// <summary>Writes the member <c>copies</c> of a node's report, if there is a table without a leader.</summary>
-    public static void WriteSummary(Utf8JsonWriter json, Api api)
+    public static void WriteSummary(Utf8JsonWriter json, HttpServices api)
     {
         if (api.Leaderless is not { Tables.Leaderless.Count: > 0, Waiting: var waiting } node)
         {

@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Http.OpenApi;
 /// <summary>Describes problems: their body, their statuses, and <c>/problems/{code}</c>.</summary>
 internal static class ProblemSpec
 {
-    private static readonly Schema _code = WordsOf<ProblemCode>(code => Statuses.Text(code).Code);
+    private static readonly Schema _code = WordsOf<ProblemCode>(code => HttpCodes.Text(code).Code);
 
     public static readonly Schema Details = Named("Problem", ObjectOf(
         Required("type", RelativeUrl),
@@ -19,7 +19,7 @@ internal static class ProblemSpec
         Required("detail", Text),
         Required("instance", Text),
         Required("code", _code),
-        Required("outcome", WordsOf<ProblemOutcome>(Statuses.Text)),
+        Required("outcome", WordsOf<ProblemOutcome>(HttpCodes.Text)),
         Required("retryable", Bool),
         Optional(
             "field",
@@ -51,7 +51,7 @@ internal static class ProblemSpec
         Required("status", Int),
         Required("title", Text)));
 
-    private static readonly Dictionary<int, Response> _byStatus = Enum.GetValues<ProblemCode>().GroupBy(Statuses.Of).ToDictionary(
+    private static readonly Dictionary<int, Response> _byStatus = Enum.GetValues<ProblemCode>().GroupBy(HttpCodes.StatusOf).ToDictionary(
         codes => codes.Key,
         codes => new Response(codes.Key, Explain(codes), Body.Of(Details, "application/problem+json"), HeadersOf(codes.Key))
             .SharedAs($"Problem{codes.Key}"));
@@ -65,10 +65,10 @@ internal static class ProblemSpec
 
     /// <summary>One response for each status that these problems have.</summary>
     public static IEnumerable<Response> Responses(IEnumerable<ProblemCode> problems) =>
-        problems.Order().GroupBy(Statuses.Of).Select(codes => _byStatus[codes.Key] with { Description = Explain(codes) });
+        problems.Order().GroupBy(HttpCodes.StatusOf).Select(codes => _byStatus[codes.Key] with { Description = Explain(codes) });
 
     private static string Explain(IEnumerable<ProblemCode> codes) =>
-        string.Join("\n\n", codes.Select(code => $"{Statuses.Text(code).Code}: {Statuses.Text(code).Title}. {Remark(code)}".TrimEnd()));
+        string.Join("\n\n", codes.Select(code => $"{HttpCodes.Text(code).Code}: {HttpCodes.Text(code).Title}. {Remark(code)}".TrimEnd()));
 
     private static string? Remark(ProblemCode code) => code switch
     {

@@ -41,7 +41,7 @@ internal static class RequestHeaders
 
     public static readonly Parameter Durability = Term(
         HeaderNames.Durability,
-        WordsOf<Durability>(Statuses.Text).Default("quorum"),
+        WordsOf<Durability>(HttpCodes.Text).Default("quorum"),
         "When a write is answered: quorum, when a majority has it on disk; all, when every voter has (504 durability-timeout "
         + "with outcome applied when that does not happen in time); leader, when the leader has (202, and it may be lost).",
         Overloaded, CommitTimeout, DurabilityTimeout);

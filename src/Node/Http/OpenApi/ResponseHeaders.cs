@@ -14,7 +14,7 @@ internal static class ResponseHeaders
         Header.Common(HeaderNames.Term, Long, "The term."),
         Header.Common(HeaderNames.Node, Text, "The node that the client talks to, also when the leader answered."),
         Header.Common(HeaderNames.Leader, Text, "The leader's id; absent while none is known."),
-        Header.Common(HeaderNames.Role, WordsOf<Role>(Statuses.Text), "The role of Raft-Node."),
+        Header.Common(HeaderNames.Role, WordsOf<Role>(HttpCodes.Text), "The role of Raft-Node."),
         Header.Common(
             HeaderNames.Staleness,
             Amount,

@@ -60,7 +60,7 @@ public sealed unsafe class CopyStore : IDisposable
         try
         {
             Directory.CreateDirectory(folder);
-            using var tuning = new DatabaseTuning(options, Opening.OrMake);
+            using var tuning = new DatabaseTuning(options, OpenMode.OrMake);
             var store = new CopyStore(folder, RocksFolder.Open(
                 folder,
                 tuning.Store,

@@ -114,7 +114,7 @@ public sealed class MergedRow
             if (column.Value is { } value)
             {
                 json.Write(json.WrittenCount > 1 ? ","u8 : default);
-                JsonText.WriteString(json, name);
+                UserJson.WriteString(json, name);
                 json.Write(":"u8);
                 json.Write(value.Span);
             }
@@ -147,7 +147,7 @@ public sealed class MergedRow
     private static string Quoted(string name)
     {
         var text = new ArrayBufferWriter<byte>();
-        JsonText.WriteString(text, name);
+        UserJson.WriteString(text, name);
         return Encoding.UTF8.GetString(text.WrittenSpan);
     }
 }

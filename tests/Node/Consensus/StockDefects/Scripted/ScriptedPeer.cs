@@ -92,7 +92,7 @@ internal sealed class ScriptedPeer : IPeerLink
         return ValueTask.CompletedTask;
     }
 
-    public ValueTask<LeaderProof?> ConfirmAsync(CancellationToken token) => ValueTask.FromResult<LeaderProof?>(null);
+    public ValueTask<ReadIndexReply?> ConfirmAsync(CancellationToken token) => ValueTask.FromResult<ReadIndexReply?>(null);
 
     public ValueTask<SnapshotReply> SendSnapshotAsync(ReadOnlyMemory<byte> frame, TimeSpan limit, CancellationToken token) =>
         throw new NotSupportedException("nothing is cut from a scripted leader's log");

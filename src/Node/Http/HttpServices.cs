@@ -4,7 +4,7 @@ using RaftCluster.Node.Http.Access;
 namespace RaftCluster.Node.Http;
 
 /// <summary>The parts of a node, with those that only HTTP needs.</summary>
-internal sealed class Api : NodeServices
+internal sealed class HttpServices : NodeServices
 {
     public required AnswerHeaders Headers { get; init; }
 

@@ -1,7 +1,7 @@
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>How a folder is opened.</summary>
-internal enum Opening
+internal enum OpenMode
 {
     /// <summary>The store in it, or a new one when there is none.</summary>
     OrMake,

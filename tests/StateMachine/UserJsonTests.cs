@@ -8,7 +8,7 @@ using static RaftCluster.Tests.StateMachine.Entries;
 
 namespace RaftCluster.Tests.StateMachine;
 
-public sealed class JsonTextTests
+public sealed class UserJsonTests
 {
     [Theory]
     [InlineData("{\"a\":\"\\ud83d\\ude00\"}", true)]
@@ -24,7 +24,7 @@ public sealed class JsonTextTests
     [InlineData("[1,]", false)]
     public void What_is_json_can_be_read_to_its_last_letter(string text, bool isJson)
     {
-        using var json = JsonText.TryParse(Bytes(text));
+        using var json = UserJson.TryParse(Bytes(text));
         Assert.Equal(isJson, json is not null);
     }
 
@@ -32,9 +32,9 @@ public sealed class JsonTextTests
     public void Depth_is_bounded()
     {
         static string Nested(int depth) => new string('[', depth) + new string(']', depth);
-        using var deepest = JsonText.TryParse(Bytes(Nested(64)));
+        using var deepest = UserJson.TryParse(Bytes(Nested(64)));
         Assert.NotNull(deepest);
-        using var deeper = JsonText.TryParse(Bytes(Nested(65)));
+        using var deeper = UserJson.TryParse(Bytes(Nested(65)));
         Assert.Null(deeper);
     }
 
@@ -48,7 +48,7 @@ public sealed class JsonTextTests
                 var quoted = Bytes($"{{\"a\":\"{string.Concat(parts)}\",\"{string.Concat(parts)}\":1}}");
                 JsonValues.Holds(text, comparison, quoted);
                 JsonValues.Holds(quoted, comparison, quoted);
-                using var json = JsonText.TryParse(quoted);
+                using var json = UserJson.TryParse(quoted);
                 if (json?.RootElement.ValueKind == JsonValueKind.Object)
                 {
                     MergePatch.Apply(json.RootElement, json.RootElement, keepNulls: false);
@@ -74,7 +74,7 @@ public sealed class JsonTextTests
     public void A_string_is_escaped_where_it_must_be_and_nowhere_else()
     {
         var quoted = new ArrayBufferWriter<byte>();
-        JsonText.WriteString(quoted, "a\"\\\n\u001f\u007fü<😀");
+        UserJson.WriteString(quoted, "a\"\\\n\u001f\u007fü<😀");
         Assert.Equal("\"a\\\"\\\\\\u000a\\u001f\u007fü<😀\"", Encoding.UTF8.GetString(quoted.WrittenSpan));
         Assert.Equal("a\"\\\n\u001f\u007fü<😀", JsonSerializer.Deserialize<string>(quoted.WrittenSpan));
     }

@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Http;
 /// <c>POST /v1/cluster/failover</c>, <c>/drain</c> and <c>/undrain</c>: what one node is to do, itself when it is the one
 /// named or none is; otherwise that node is asked.
 /// </summary>
-internal static class NodeDuty
+internal static class ChangeLeadership
 {
     /// <summary>A node stands for election, since nobody leads.</summary>
     public static async ValueTask FailOverAsync(Call call)

@@ -6,7 +6,7 @@ using System.Text.Unicode;
 namespace RaftCluster.StateMachine.Json;
 
 /// <summary>Reads bytes that a user says are JSON.</summary>
-internal static class JsonText
+internal static class UserJson
 {
     /// <summary>How deep arrays and objects may lie in each other.</summary>
     public const int MaximumDepth = 64;

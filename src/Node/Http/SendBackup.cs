@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Http;
 /// <c>GET /v1/snapshot</c>: a backup of this node's rows as one stream. It is never passed on to another node: who asks a
 /// follower wants to spare the leader.
 /// </summary>
-internal static class Snapshot
+internal static class SendBackup
 {
     private const string Since = "since";
     private const string Digest = "Content-Digest";

@@ -6,10 +6,10 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Http;
 
 /// <summary>The one place that turns results into HTTP statuses.</summary>
-internal static class Statuses
+internal static class HttpCodes
 {
     /// <summary>The status of a problem.</summary>
-    public static int Of(ProblemCode code) => code switch
+    public static int StatusOf(ProblemCode code) => code switch
     {
         ProblemCode.Malformed => StatusCodes.Status400BadRequest,
         ProblemCode.Unauthenticated => StatusCodes.Status401Unauthorized,

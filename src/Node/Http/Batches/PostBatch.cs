@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Http.Batches;
 /// <c>POST /v1/batch</c>: many writes in one request, proposed together in their order, each decided by itself. What a request
 /// costs apart from the write (its head, its way through the server, its answer) is paid once for all of them.
 /// </summary>
-internal static class WriteBatch
+internal static class PostBatch
 {
     /// <summary>Answers the request.</summary>
     public static async ValueTask AnswerAsync(Call call)
@@ -66,7 +66,7 @@ internal static class WriteBatch
 
         if (problem is not null)
         {
-            var status = Statuses.Of(problem.Code);
+            var status = HttpCodes.StatusOf(problem.Code);
             json.WriteNumber("status", status);
             json.WritePropertyName("problem");
             call.Write(json, item.Place(problem), status, problem.Revision ?? call.Api.Store.Applied.Revision);
