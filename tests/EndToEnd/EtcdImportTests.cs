@@ -178,6 +178,9 @@ public sealed class EtcdImportTests
             {
                 await source.CallAsync<CompactionResponse>("KV/Compact", new CompactionRequest { Revision = revision });
             }
+
+            // The import needs a processor too, or it never gets ahead of the compactions.
+            await Task.Delay(2, CancellationToken.None);
         }
     }
 

@@ -14,7 +14,7 @@ internal sealed class Writers : IAsyncDisposable
     /// </summary>
     private const int Surplus = 150;
 
-    /// <summary>What a client does before it tries another node, so that a cluster without a leader isn't drowned in attempts.</summary>
+    /// <summary>A client waits so much longer after each refusal in a row, so that a cluster without a leader isn't drowned in attempts.</summary>
     private static readonly TimeSpan AfterRefusal = TimeSpan.FromMilliseconds(20);
 
     private static readonly TimeSpan ProgressBound = TimeSpan.FromSeconds(60);
@@ -73,6 +73,7 @@ internal sealed class Writers : IAsyncDisposable
 
     private async Task WriteAsync(int number)
     {
+        var refusals = 0;
         for (var i = 0; !_end.IsCancellationRequested; i++)
         {
             var nodes = _cluster.Nodes;
@@ -80,9 +81,10 @@ internal sealed class Writers : IAsyncDisposable
             var (key, value) = ($"{_prefix}{number}/{i}", $"value {i} of client {number}");
             var result = await WriteResult.OfAsync(node, key, value);
             Ledger.Add(key, value, result);
-            if (result is WriteResult.Refused)
+            refusals = result is WriteResult.Refused ? Math.Min(refusals + 1, 10) : 0;
+            if (refusals > 0)
             {
-                await Task.Delay(AfterRefusal, CancellationToken.None);
+                await Task.Delay(AfterRefusal * refusals, CancellationToken.None);
             }
             else if (Ledger.Acknowledged > Volatile.Read(ref _wanted) + Surplus)
             {

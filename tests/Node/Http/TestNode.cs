@@ -222,7 +222,8 @@ internal sealed class TestNode : IAsyncDisposable
             await Space.DisposeAsync();
         }
 
-        Store.Dispose();
+        // Its folder goes, so nothing is written out.
+        Store.Abandon();
         _folder.Dispose();
     }
 

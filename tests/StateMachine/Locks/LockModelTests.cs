@@ -158,7 +158,7 @@ public sealed class LockModelTests
         {
         }
 
-        public void Dispose() => _store?.Dispose();
+        public void Dispose() => _store?.Abandon();
 
         private RowStore Open()
         {

@@ -58,7 +58,7 @@ public sealed class SharedRowsTests
             }
             finally
             {
-                Array.ForEach(sites, site => site.Dispose());
+                Array.ForEach(sites, site => site.Abandon());
             }
         },
         iter: 150);

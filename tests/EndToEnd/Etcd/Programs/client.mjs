@@ -35,4 +35,5 @@ await campaign.resign();
 
 assert.ok(Number((await client.delete().all().exec()).deleted) >= 2);
 client.close();
-console.log("done");
+// A keep-alive that is answered after its lease was revoked leaves a timer of the library, which would hold the process for a minute.
+process.stdout.write("done\n", () => process.exit(0));
