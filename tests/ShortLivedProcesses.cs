@@ -8,7 +8,8 @@ internal static class ShortLivedProcesses
     [ModuleInitializer]
     internal static void Tune()
     {
-        // A method is compiled anew only when it is called very often. The number is hexadecimal.
+        // A method is compiled anew only when it is called very often, and counting begins after eight quiet seconds. The numbers are hexadecimal.
+        Environment.SetEnvironmentVariable("DOTNET_TC_CallCountingDelayMs", "2000");
         Environment.SetEnvironmentVariable("DOTNET_TC_CallCountThreshold", "1000");
         Environment.SetEnvironmentVariable("DOTNET_TieredPGO", "0");
 

@@ -17,7 +17,8 @@ public sealed class DiskTests : ClusterTests
     private int _next;
 
     // The log's files are 4 MiB then, and rows are in files when four of them are full.
-    private protected override string[] Options => ["--snapshot-log", "16MiB", "--keep-log", "0", "--disk-reserve", "0"];
+    // A leader that looks for old history every ten seconds could meet the damage before the reader that a test is about.
+    private protected override string[] Options => ["--snapshot-log", "16MiB", "--keep-log", "0", "--disk-reserve", "0", "--keep-history", "forever"];
 
     [Fact]
     public async Task A_failed_sync_ends_the_node_and_names_the_file()
