@@ -7,20 +7,21 @@ using Xunit.v3;
 namespace RaftCluster.Tests;
 
 /// <summary>
-/// Classes that start processes come first. They wait most of the time, for an election or a start, and the others fill that; at the
-/// end no long one is left to run alone.
+/// Classes that start processes come first, so that no long one is left to run alone at the end. The classes of a group are mixed: the
+/// tests of the store compute while those of consensus wait for elections.
 /// </summary>
 public sealed class LongestFirst : ITestCollectionOrderer
 {
-    private static readonly string[] _long = ["EndToEnd", "Cli", "Node.Offline", "Node.Consensus", "Deploy", "Chaos", "Node.Log", "StateMachine"];
+    private static readonly string[][] _groups = [["EndToEnd"], ["Cli", "Node.Offline"], ["Node.Consensus", "Node.Log", "StateMachine", "Chaos", "Deploy"]];
 
     public IReadOnlyCollection<TTestCollection> OrderTestCollections<TTestCollection>(IReadOnlyCollection<TTestCollection> testCollections)
         where TTestCollection : ITestCollection =>
-        [.. testCollections.OrderBy(Rank).ThenBy(collection => collection.TestCollectionDisplayName, StringComparer.Ordinal)];
+    [
+        .. testCollections
+            .OrderBy(collection => Rank(collection.TestCollectionDisplayName))
+            .ThenBy(collection => collection.TestCollectionDisplayName.Split('.')[^1], StringComparer.Ordinal),
+    ];
 
-    private static int Rank<TTestCollection>(TTestCollection collection)
-        where TTestCollection : ITestCollection =>
-        Array.FindIndex(_long, part => collection.TestCollectionDisplayName.Contains($"RaftCluster.Tests.{part}.", StringComparison.Ordinal)) is >= 0 and var at
-            ? at
-            : _long.Length;
+    private static int Rank(string name) =>
+        _groups.TakeWhile(group => !group.Any(part => name.Contains($"RaftCluster.Tests.{part}.", StringComparison.Ordinal))).Count();
 }
