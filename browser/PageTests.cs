@@ -100,7 +100,7 @@ public sealed class PageTests
     }
 
     [Fact]
-    public async Task What_users_write_is_text_wherever_it_is_shown()
+    public async Task User_input_is_shown_as_text_everywhere()
     {
         await using var stage = await Stage.OpenAsync();
         await stage.PutAsync(Hostile, Hostile);
@@ -145,7 +145,7 @@ public sealed class PageTests
     }
 
     [Fact]
-    public async Task What_was_changed_and_not_saved_is_not_lost_without_a_question()
+    public async Task Unsaved_edit_is_not_lost_without_a_question()
     {
         await using var stage = await Stage.OpenAsync(nodes: 1);
         await stage.PutAsync("a", "b");

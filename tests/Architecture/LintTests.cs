@@ -10,7 +10,7 @@ public sealed class LintTests
         Repository.Sources().Where(source => source.Lines > MostLines).Select(source => $"{source.Path}: {source.Lines}"));
 
     [Fact]
-    public void Nothing_is_left_to_do()
+    public void Sources_have_no_notes_of_unfinished_work()
     {
         // Spelt so that this file doesn't hold the words.
         string[] promises = ["TO" + "DO", "FIX" + "ME", "HA" + "CK", "Not" + "ImplementedException"];
@@ -23,6 +23,6 @@ public sealed class LintTests
     }
 
     [Fact]
-    public void Nobody_sleeps_where_a_condition_can_be_awaited() => Assert.Empty(
+    public void Code_does_not_sleep_where_a_condition_can_be_awaited() => Assert.Empty(
         Repository.Sources().Where(source => source.Names("Thread.Sleep")).Select(source => source.Path));
 }

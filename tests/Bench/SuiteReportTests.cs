@@ -10,7 +10,7 @@ public sealed class SuiteReportTests
     private static readonly (double, double)[] _tenfold = [(1000, 100), (1000, 100), (1000, 100)];
 
     [Fact]
-    public void What_is_missed_is_said_plainly()
+    public void Report_names_a_missed_target()
     {
         var page = Page(Samples.Judge("put-64", Samples.Of("put-64", _half)), Samples.Judge("get-64", Samples.Of("get-64", _tenfold)));
 

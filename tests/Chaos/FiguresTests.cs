@@ -6,7 +6,7 @@ namespace RaftCluster.Tests.Chaos;
 public sealed class FiguresTests
 {
     [Fact]
-    public void What_was_counted_stands_beside_what_is_to_be_reached()
+    public void Counts_are_shown_beside_their_targets()
     {
         var figures = Of(
             Ops.Fault("kill-all", 0, 9, "n1") with { KilledAll = 1 },

@@ -13,7 +13,7 @@ public sealed class JournalTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public void What_was_written_is_read_back_and_judged_alike()
+    public void Written_journal_is_read_back_and_judged_alike()
     {
         HistoryRecord[] records =
         [
@@ -43,11 +43,11 @@ public sealed class JournalTests : IDisposable
     }
 
     [Fact]
-    public void Nothing_that_succeeded_is_unknown_too() => Assert.Equal(
+    public void History_without_a_success_is_judged_unknown() => Assert.Equal(
         "unknown", Judgement.Of(new RunHistory([Run, Ops.Write("register/1", "x", 0, 1).Failed(), new EndRecord { At = 9 }])).Verdict);
 
     [Fact]
-    public void What_the_end_showed_counts()
+    public void Final_state_counts_in_the_verdict()
     {
         var end = new EndRecord { At = 9, Violations = [new EndViolation("NodesAreEqual", "index 7", "one", "another")] };
 
@@ -59,7 +59,7 @@ public sealed class JournalTests : IDisposable
     [InlineData("{\"record\":\"op\"}")]
     [InlineData("{\"record\":\"weather\"}")]
     [InlineData("not json")]
-    public void What_is_no_history_is_refused(string text)
+    public void File_that_is_no_history_is_refused(string text)
     {
         System.IO.File.WriteAllText(File, text);
 

@@ -37,7 +37,7 @@ public sealed class LogCheckTests
         Assert.Equal("the log of n2", Assert.Single(LogCheck.Equal(Copies(Log("a", "b"), Log("a")), applied: 2)).Subject);
 
     [Fact]
-    public void What_was_acknowledged_is_on_a_majority_of_disks()
+    public void Acknowledged_write_must_be_on_a_majority_of_disks()
     {
         Assert.Empty(LogCheck.OnAMajority(_writes, Copies(Log("a", "b", "c"), Log("a"), Log("b"))));
 
@@ -48,7 +48,7 @@ public sealed class LogCheckTests
     }
 
     [Fact]
-    public void What_a_log_was_cut_behind_counts_as_on_that_disk_and_what_it_lacks_after_that_does_not()
+    public void Compacted_entries_count_as_on_disk_and_missing_later_ones_do_not()
     {
         var cut = new LogCopy();
         cut.Begin(1);

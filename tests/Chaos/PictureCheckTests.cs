@@ -24,7 +24,7 @@ public sealed class PictureCheckTests
         Assert.NotEmpty(Judge(Ops.Read("a", value, 9, 10, revision, row, Consistency.Local)));
 
     [Fact]
-    public void What_was_deleted_is_not_there()
+    public void Deleted_row_must_be_absent()
     {
         var delete = Ops.Write("a", null, 6, 7, revision: 4);
 

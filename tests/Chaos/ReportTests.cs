@@ -44,7 +44,7 @@ public sealed class ReportTests : IDisposable
     }
 
     [Fact]
-    public void What_was_skipped_is_said() => Assert.Contains(
+    public void Report_names_skipped_parts() => Assert.Contains(
         "power-all: it takes root", Save(Ops.Write("register/a", "1", 0, 1, revision: 1)), StringComparison.Ordinal);
 
     private string Save(params HistoryRecord[] records)

@@ -12,7 +12,7 @@ public sealed class RowCheckTests
     ];
 
     [Fact]
-    public void What_was_told_and_is_there_is_right()
+    public void Acknowledged_row_that_exists_passes()
     {
         WriteOperation[] writes = [Done("a", "1", 1), Unknown("b", "2"), Unknown("c", "3"), Refused("d", "4")];
 
@@ -55,6 +55,6 @@ public sealed class RowCheckTests
     [InlineData("a", "4")]
     [InlineData("a", "never written")]
     [InlineData("never written", "1")]
-    public void What_was_refused_or_never_written_must_not_be_there(string key, string value) => Assert.Contains(
+    public void Refused_or_unwritten_row_must_not_exist(string key, string value) => Assert.Contains(
         RowCheck.Judge([Refused("a", "4")], Rows(1, (key, value, 1, 1))), each => each.Promise == Promise.NothingComesFromNowhere);
 }

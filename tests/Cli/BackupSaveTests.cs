@@ -96,7 +96,7 @@ public sealed class BackupSaveTests : IDisposable
     }
 
     [Fact]
-    public async Task Nothing_is_overwritten_unasked()
+    public async Task Backup_overwrites_no_file_unasked()
     {
         await using var node = await TestNode.LeaderAsync();
         await System.IO.File.WriteAllTextAsync(File, "mine", TestContext.Current.CancellationToken);

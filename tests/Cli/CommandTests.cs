@@ -165,7 +165,7 @@ public sealed class CommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Nobody_there_is_4_with_advice()
+    public async Task Unreachable_node_exits_with_4_and_advice()
     {
         var url = _node.Url;
         await _node.DisposeAsync();

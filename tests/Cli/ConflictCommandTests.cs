@@ -50,7 +50,7 @@ public sealed class ConflictCommandTests : IAsyncLifetime
     [InlineData(ExitCodes.Usage, "resolve", "carts", "--delete")]
     [InlineData(ExitCodes.NotFound, "show", "carts/nothing")]
     [InlineData(ExitCodes.NotFound, "list", "nowhere")]
-    public async Task What_can_not_be_is_said(int code, params string[] words)
+    public async Task Impossible_conflict_command_is_explained(int code, params string[] words)
     {
         Assert.Equal(code, await _prompt.RunAsync(["conflict", .. words]));
         Assert.NotEmpty(_prompt.Error);

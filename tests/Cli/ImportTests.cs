@@ -67,7 +67,7 @@ public sealed class ImportTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task What_raftctl_lists_it_takes_back()
+    public async Task Import_takes_back_a_listing_of_raftctl()
     {
         Assert.Equal(ExitCodes.Ok, await Prompt("").RunAsync("put", "a/1", "tea ☕", "--content-type", "text/x"));
         Assert.Equal(ExitCodes.Ok, await Prompt("").RunAsync("table", "create", "users", "-c", "name:string"));
@@ -123,7 +123,7 @@ public sealed class ImportTests : IAsyncLifetime
 
     [Theory]
     [MemberData(nameof(Faults))]
-    public async Task What_can_not_be_taken_is_named(string file, string options, int code, string said)
+    public async Task Import_names_unusable_input(string file, string options, int code, string said)
     {
         var prompt = Prompt(file);
         Assert.Equal(code, await prompt.RunAsync(["import", "-", .. options.Split(' ', StringSplitOptions.RemoveEmptyEntries)]));

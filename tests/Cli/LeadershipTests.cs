@@ -67,7 +67,7 @@ public sealed class LeadershipTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Who_leads_is_shown_and_nobody_is_4()
+    public async Task Leader_is_shown_and_no_leader_exits_with_4()
     {
         _ = _node.On("GET", "/v1/cluster", 200, View("n1", 40));
         Assert.Equal(ExitCodes.Unavailable, await Prompt().RunAsync("leader", "show"));

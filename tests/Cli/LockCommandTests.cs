@@ -143,7 +143,7 @@ public sealed class LockCommandTests : IAsyncLifetime
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task What_a_script_runs_ends_with_it_when_the_lock_is_lost_or_a_signal_comes(bool isLost)
+    public async Task Children_of_a_script_end_with_it_on_a_lost_lock_or_a_signal(bool isLost)
     {
         var folder = Directory.CreateTempSubdirectory();
         var (time, signals) = (new VirtualTime(jumps: false), new SignalRelay());
@@ -176,7 +176,7 @@ public sealed class LockCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task What_a_script_that_ends_by_itself_leaves_running_goes_on()
+    public async Task Children_of_a_script_that_ends_by_itself_keep_running()
     {
         var file = Path.GetTempFileName();
 
@@ -222,7 +222,7 @@ public sealed class LockCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Who_is_interrupted_before_the_command_began_runs_nothing()
+    public async Task Interrupt_before_the_command_begins_runs_nothing()
     {
         using var stop = new CancellationTokenSource();
         _ = _node.Respond("PUT", "/v1/leases/42", _ =>

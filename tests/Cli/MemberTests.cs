@@ -100,7 +100,7 @@ public sealed class MemberTests
     [InlineData("n2", "n2", "n2 can't replace itself")]
     [InlineData("n1", "n2", "n2 is a member with a vote already")]
     [InlineData("n9", "n4", "There is no member n9")]
-    public async Task Who_names_a_member_to_take_anothers_place_is_refused_and_nothing_changes(string old, string replacement, string why)
+    public async Task Replacing_a_member_by_another_member_is_refused_and_changes_nothing(string old, string replacement, string why)
     {
         await using var node = await NodeAsync();
         _ = node.On("GET", "/v1/members", 200, """

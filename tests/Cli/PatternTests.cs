@@ -9,7 +9,7 @@ public sealed class PatternTests
     [InlineData("write 'jobs/' instead of 'jobs/*'", "lock", "jobs", "--guard", "jobs/*", "--", "true")]
     [InlineData("write 'kv/web/' instead of 'kv/web/*'", "token", "create", "web", "--role", "write", "--on", "kv/web/*")]
     [InlineData("write --on 'kv/web/' --on 'orders'", "token", "create", "web", "--role", "write", "--on", "kv/web/,orders")]
-    public async Task What_would_guard_or_allow_nothing_is_refused(string said, params string[] words)
+    public async Task Pattern_that_would_guard_or_allow_nothing_is_refused(string said, params string[] words)
     {
         await using var node = await FakeNode.StartAsync();
         var prompt = new Prompt { Endpoints = node.Url };

@@ -80,7 +80,7 @@ public sealed class RollingRestartTests : IAsyncLifetime
     [InlineData("drained", "n3 is drained, and could not lead: 'raftctl node undrain n3'")]
     [InlineData("learner", "2 of the 2 voters are needed to commit anything, and without n2 only 1 would be left")]
     [InlineData("leaderless", "n1 knows no leader")]
-    public async Task Nothing_is_stopped_while_another_node_is_not_well(string state, string why)
+    public async Task Rolling_restart_stops_no_node_while_another_is_unhealthy(string state, string why)
     {
         _nodes["n3"].State = state;
         _leader = state == "leaderless" ? "" : _leader;

@@ -98,7 +98,7 @@ public sealed class RowCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task What_is_not_stated_of_a_table_stays_as_it_is_also_when_another_changes_it_meanwhile()
+    public async Task Unstated_parts_of_a_table_stay_even_under_a_concurrent_change()
     {
         const string columns = "\"columns\":[{\"name\":\"at\",\"type\":\"string\",\"nullable\":true,\"default\":\"now\"}],\"key\":\"revision\"";
         var (revision, most) = (3, 4096);
@@ -212,7 +212,7 @@ public sealed class RowCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task What_table_get_prints_can_be_changed_and_handed_back()
+    public async Task Output_of_table_get_can_be_edited_and_put_back()
     {
         _ = _node.On("PUT", "/v1/tables/users", 200, """{"revision":9}""", ("ETag", "\"9\""));
 

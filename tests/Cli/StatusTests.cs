@@ -95,7 +95,7 @@ public sealed class StatusTests
     }
 
     [Fact]
-    public async Task Who_writes_https_for_a_node_without_certificates_is_told_to_write_http()
+    public async Task Https_address_of_a_node_without_certificates_is_told_to_use_http()
     {
         await using var one = await FakeNode.StartAsync();
         var prompt = new Prompt { Endpoints = one.Url.Replace("http://", "https://", StringComparison.Ordinal) };

@@ -54,7 +54,7 @@ public sealed class BackupTests
     [InlineData(32)]
     [InlineData(33)]
     [InlineData(100)]
-    public async Task What_is_cut_is_not_whole_in_pieces_of_any_size(int size)
+    public async Task Truncated_backup_is_incomplete_in_pieces_of_any_size(int size)
     {
         var bytes = await BytesAsync();
         for (var length = 0; length < bytes.Length; length++)
@@ -68,7 +68,7 @@ public sealed class BackupTests
     }
 
     [Fact]
-    public async Task What_is_cut_or_changed_is_not_whole()
+    public async Task Truncated_or_changed_backup_is_incomplete()
     {
         var bytes = await BytesAsync();
         for (var length = 0; length < bytes.Length; length++)

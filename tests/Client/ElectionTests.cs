@@ -14,7 +14,7 @@ public sealed class ElectionTests : IDisposable
     public void Dispose() => _script.Dispose();
 
     [Fact]
-    public async Task Who_is_elected_says_so_under_its_lease_and_behind_its_fence()
+    public async Task Elected_candidate_announces_itself_under_its_lease_and_fence()
     {
         using var client = _script
             .Json(200, Granted)
@@ -36,7 +36,7 @@ public sealed class ElectionTests : IDisposable
     }
 
     [Fact]
-    public async Task Who_can_not_say_so_releases_the_lock()
+    public async Task Candidate_that_cannot_announce_itself_releases_the_lock()
     {
         using var client = _script
             .Json(200, Granted)

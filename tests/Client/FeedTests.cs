@@ -75,7 +75,7 @@ public sealed class FeedTests : IDisposable
     }
 
     [Fact]
-    public async Task What_a_node_sends_twice_is_handed_out_once()
+    public async Task Event_sent_twice_is_handed_out_once()
     {
         _script.Answer(200, Change(3) + Change(4) + Change(4) + Change(3) + Change(5));
 
@@ -120,7 +120,7 @@ public sealed class FeedTests : IDisposable
     }
 
     [Fact]
-    public async Task What_is_gone_from_the_history_ends_it()
+    public async Task Feed_ends_when_its_history_is_compacted()
     {
         _script.Then(_ => Task.FromResult(Gone("""{"title":"t","status":410,"code":"compacted","oldestRevision":7,"revision":9}""")));
         var refused = await Assert.ThrowsAsync<RaftClusterException>(() => TakeAsync(new FeedQuery { From = 3 }, 1));

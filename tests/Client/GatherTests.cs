@@ -17,7 +17,7 @@ public sealed class GatherTests : IDisposable
     public void Dispose() => _script.Dispose();
 
     [Fact]
-    public async Task What_is_called_while_a_request_is_under_way_is_the_next_one()
+    public async Task Calls_made_during_a_request_form_the_next_request()
     {
         var (gate, sent) = (new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously), new ConcurrentQueue<JsonElement>());
         using var client = Client(_script.Afterwards(async request =>
@@ -157,7 +157,7 @@ public sealed class GatherTests : IDisposable
     }
 
     [Fact]
-    public async Task What_has_a_whole_request_refused_is_told_of_it_and_nobody_else_is()
+    public async Task Call_that_has_a_whole_batch_refused_fails_alone()
     {
         using var client = Client(_script
             .Then(async request =>
@@ -215,7 +215,7 @@ public sealed class GatherTests : IDisposable
 
     [Theory]
     [MemberData(nameof(Alone))]
-    public async Task What_asks_for_more_goes_alone(string how)
+    public async Task Call_with_further_options_is_sent_alone(string how)
     {
         using var client = Client(_script.Json(201, """{"revision":7,"version":1}"""));
         var options = how switch

@@ -147,7 +147,7 @@ public sealed class LeaseTests : IDisposable
     }
 
     [Fact]
-    public async Task Nobody_served_a_sign_of_life_is_tried_again_until_somebody_does()
+    public async Task Unserved_keep_alive_is_retried_until_a_node_serves_it()
     {
         var down = true;
         using var client = _script

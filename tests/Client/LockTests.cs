@@ -199,7 +199,7 @@ public sealed class LockTests : IDisposable
     }
 
     [Fact]
-    public async Task Who_gives_up_waiting_under_a_name_of_its_own_leaves_the_queue()
+    public async Task Cancelled_waiter_with_a_generated_name_leaves_the_queue()
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
         using var client = _script
@@ -219,7 +219,7 @@ public sealed class LockTests : IDisposable
     }
 
     [Fact]
-    public async Task Who_gives_up_under_a_given_name_releases_nothing_for_another_may_hold_by_it()
+    public async Task Cancelled_waiter_with_a_given_name_releases_nothing()
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
         using var client = _script

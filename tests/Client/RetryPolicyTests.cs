@@ -53,7 +53,7 @@ public sealed class RetryPolicyTests
     }
 
     [Fact]
-    public void What_was_never_sent_is_tried_again()
+    public void Unsent_request_is_tried_again()
     {
         var attempt = new Attempt.NotSent("refused", new IOException());
 

@@ -59,7 +59,7 @@ public sealed partial class TableTests : IDisposable
     }
 
     [Fact]
-    public async Task What_was_read_can_be_defined_again_with_another_quota()
+    public async Task Definition_that_was_read_can_be_put_with_another_quota()
     {
         using var client = _script
             .Json(200, """{"name":"kv","builtIn":true,"key":"given","maxRows":1,"rows":1,"bytes":3,"revision":2,"created":2,"version":1}""")
@@ -111,7 +111,7 @@ public sealed partial class TableTests : IDisposable
         """{"name":"t","columns":[{"name":"a","type":"string","nullable":false},{"name":"b","type":"number","nullable":true,"default":1},{"name":"c","type":"object","nullable":true}],"key":"given","maxRows":9}""")]
     [InlineData("""{"columns":[{"name":"a","type":"number"},{"name":"b","type":"number"}],"key":"revision"}""",
         """{"name":"t","columns":[{"name":"a","type":"number","nullable":false},{"name":"b","type":"number","nullable":true,"default":1}],"key":"revision","maxRows":9}""")]
-    public void What_a_program_defines_adds_to_what_is_there_and_only_who_knows_all_columns_changes_their_defaults(string wanted, string? merged)
+    public void Definition_adds_columns_and_changes_defaults_only_when_it_has_all(string wanted, string? merged)
     {
         const string found = """{"name":"t","columns":[{"name":"a","type":"string","nullable":false},{"name":"b","type":"number","nullable":true,"default":1}],"key":"given","maxRows":9}""";
 
@@ -120,7 +120,7 @@ public sealed partial class TableTests : IDisposable
     }
 
     [Fact]
-    public async Task What_a_type_leaves_out_of_its_JSON_is_patched_too()
+    public async Task Member_that_a_type_omits_from_JSON_is_patched_too()
     {
         using var client = _script.Json(200, """{"revision":8,"version":2}""").Json(200, """{"revision":9,"version":3}""").Client(_time);
         var table = client.Table("t", Json.Default.Sparse);
@@ -209,7 +209,7 @@ public sealed partial class TableTests : IDisposable
     [Theory]
     [InlineData("null", "a:eq:\"null\"")]
     [InlineData("say \"é\"\\", "a:eq:\"say \\\"é\\\"\\\\\"")]
-    public void What_somebody_typed_is_compared_as_the_text_that_it_is(string typed, string filter) =>
+    public void Typed_input_is_compared_as_plain_text(string typed, string filter) =>
         Assert.Equal(filter, Filter.Equal("a", typed).ToString());
 
     [Fact]

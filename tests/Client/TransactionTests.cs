@@ -120,7 +120,7 @@ public sealed class TransactionTests : IDisposable
     }
 
     [Fact]
-    public async Task What_a_transaction_says_of_itself_is_not_said_by_options()
+    public async Task Options_cannot_state_what_a_transaction_states_itself()
     {
         using var client = _script.Client(_time);
 

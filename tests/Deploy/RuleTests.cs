@@ -44,7 +44,7 @@ public sealed partial class RuleTests
         Directory.GetFiles(Runbooks).Select(Path.GetFileNameWithoutExtension).Order(StringComparer.Ordinal));
 
     [Fact]
-    public void What_a_page_says_to_type_is_a_command()
+    public void Commands_named_on_a_page_exist()
     {
         var commands = Directory.GetFiles(Runbooks).SelectMany(page => Command().Matches(File.ReadAllText(page)).Select(match => match.Groups[1].Value))
             .Distinct().ToList();

@@ -132,7 +132,7 @@ public sealed class ClientTests(SharedCluster shared) : SharedClusterTests(share
     }
 
     [Fact]
-    public async Task Who_leads_is_seen_and_so_is_the_next()
+    public async Task Observer_sees_the_leader_and_its_successor()
     {
         using var first = Client();
         using var second = Client();
@@ -155,7 +155,7 @@ public sealed class ClientTests(SharedCluster shared) : SharedClusterTests(share
     }
 
     [Fact]
-    public async Task Who_gives_up_waiting_leaves_the_queue()
+    public async Task Cancelled_lock_waiter_leaves_the_queue()
     {
         using var first = Client();
         using var second = Client();

@@ -26,7 +26,7 @@ public sealed class EtcdImportTests
     }
 
     [Fact]
-    public async Task What_speaks_as_etcd_does_is_copied_alike()
+    public async Task Import_from_another_server_of_the_etcd_API_copies_alike()
     {
         await using var source = await TestNode.LeaderAsync(history: new History(TestNode.ClusterId + 1, 1));
         await using var node = await TestNode.LeaderAsync();

@@ -19,7 +19,7 @@ public sealed class FeedLogTests : ClusterTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task What_moved_and_killed_consumers_see_is_what_the_log_on_the_disks_says()
+    public async Task Moved_and_killed_consumers_see_the_changes_of_the_log_on_disk()
     {
         using var client = Client();
         _ = await client.Tables.DefineAsync(

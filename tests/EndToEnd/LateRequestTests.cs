@@ -13,7 +13,7 @@ public sealed class LateRequestTests : ClusterTests
     private const int AtOnce = 12;
 
     [Fact]
-    public async Task Nothing_acknowledged_vanishes_when_a_paused_follower_wakes_to_old_requests()
+    public async Task Acknowledged_writes_stay_when_a_paused_follower_wakes_to_old_requests()
     {
         var ledger = new Ledger();
         for (var round = 0; round < Rounds; round++)

@@ -82,7 +82,7 @@ public sealed class SupervisionTests(SharedCluster shared) : SharedClusterTests(
     }
 
     [Fact]
-    public async Task Nobody_who_listens_is_no_reason_to_end()
+    public async Task Node_goes_on_when_no_supervisor_listens()
     {
         var one = Cluster.Nodes[0];
         await one.StopAsync();

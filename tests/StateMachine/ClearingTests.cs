@@ -44,7 +44,7 @@ public sealed class ClearingTests : IDisposable
     }
 
     [Fact]
-    public void Whatever_else_happens_all_reads_are_those_of_rows_removed_one_by_one() => Gen.Select(Gen.Int[0, int.MaxValue], Gen.Int[16, 48]).Seeded().Sample(
+    public void Reads_after_a_clearing_equal_those_after_single_deletes() => Gen.Select(Gen.Int[0, int.MaxValue], Gen.Int[16, 48]).Seeded().Sample(
         (seed, steps) =>
         {
             using var folder = new TemporaryFolder();
@@ -112,7 +112,7 @@ public sealed class ClearingTests : IDisposable
     }
 
     [Fact]
-    public void What_is_recorded_is_done_again_with_the_same_state_hash()
+    public void Recorded_clearing_replays_to_the_same_state_hash()
     {
         using var store = RowStore.Open(Path.Combine(_folder.Path, "store"), _small);
         store.Do([.. Enumerable.Range(0, 100).Select(row => Put($"{row:d2}"))]);

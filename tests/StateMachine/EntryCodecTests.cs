@@ -37,7 +37,7 @@ public sealed class EntryCodecTests
     }
 
     [Fact]
-    public void Whatever_is_written_is_read_again()
+    public void Any_encoded_entry_is_read_back()
     {
         Generated.Commands.Seeded().Sample(
             commands => Assert.Equal(commands.Select(Describe), Decode(Entry(5, commands)).Select(Describe)),
@@ -128,7 +128,7 @@ public sealed class EntryCodecTests
 
     [Theory]
     [MemberData(nameof(BeyondLimits))]
-    public void What_is_beyond_a_limit_is_not_encoded(Command command) =>
+    public void Command_beyond_a_limit_is_not_encoded(Command command) =>
         Assert.Throws<InvariantException>(() => EntryCodec.EncodeTransaction(command));
 
     [Fact]
@@ -136,7 +136,7 @@ public sealed class EntryCodecTests
         Assert.ThrowsAny<ArgumentException>(() => EntryCodec.EncodeTransaction(Put("k", table: "\ud800")));
 
     [Fact]
-    public void What_is_no_transaction_is_not_composed()
+    public void Malformed_transaction_is_not_composed_into_an_entry()
     {
         Assert.Throws<InvariantException>(() => EntryCodec.ComposeEntry(RequestId.None, 1, new byte[] { 1, 0, 0, 0 }));
         Assert.Throws<InvariantException>(() => EntryCodec.ComposeEntry(RequestId.None, -1));

@@ -31,7 +31,7 @@ public sealed class GrowthTests
     };
 
     [Theory, MemberData(nameof(Operations))]
-    public void What_makes_or_rewrites_rows_grows_in_either_branch(bool grows, Operation operation)
+    public void Operation_that_makes_or_rewrites_rows_grows_in_either_branch(bool grows, Operation operation)
     {
         var delete = new Operation.Delete("kv", _key);
         Assert.Equal(grows, Growth.IsIn(EntryCodec.EncodeTransaction(new Transaction([], [], [delete, operation], []))));

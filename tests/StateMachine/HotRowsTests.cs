@@ -11,7 +11,7 @@ public sealed class HotRowsTests
         Gen.Select(Gen.Int[0, 60_000], Gen.Frequency((9, Gen.Int[1, 400]), (1, Gen.Int[500, 700])), Gen.Int[0, 9]).Array[1, 2_000];
 
     [Fact]
-    public void What_is_there_is_what_was_noted_last() => Steps.Seeded().Sample(
+    public void Cached_row_is_the_one_noted_last() => Steps.Seeded().Sample(
         steps =>
         {
             var (hot, noted) = (new HotRows(), new Dictionary<int, (RowMetadata Held, byte[] Record)>());

@@ -43,7 +43,7 @@ public sealed class OutcomeCodecTests
 
     [Theory]
     [MemberData(nameof(Outcomes))]
-    public void What_is_written_is_read_again(Outcome outcome)
+    public void Encoded_outcome_is_read_back(Outcome outcome)
     {
         var again = OutcomeCodec.Decode(OutcomeCodec.Encode(outcome));
         Assert.Equal(Describe(outcome), Describe(again));
@@ -79,7 +79,7 @@ public sealed class OutcomeCodecTests
     }
 
     [Fact]
-    public void What_is_not_kept_is_not_encoded()
+    public void Outcome_that_is_not_kept_is_not_encoded()
     {
         Assert.Throws<InvariantException>(() => OutcomeCodec.Encode(new Outcome.KeyReused(1)));
         Assert.Throws<InvariantException>(() => OutcomeCodec.Encode(new Outcome.Replayed(1, new Outcome.Absent(1))));

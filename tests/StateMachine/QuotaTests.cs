@@ -72,7 +72,7 @@ public sealed class QuotaTests : IDisposable
         iter: 60);
 
     [Fact]
-    public void What_is_too_much_is_told_by_table_limit_and_use_and_changes_nothing()
+    public void Write_beyond_a_quota_names_table_limit_and_use_and_changes_nothing()
     {
         using var store = RowStore.Open(_folder.Path, _small);
         Define(store, "t", """{"key":"given","maxRows":2,"maxBytes":20}""");

@@ -63,7 +63,7 @@ public sealed class RowStoreCompactionTests : IDisposable
         }, iter: 60);
 
     [Fact]
-    public void What_is_below_the_floor_can_not_be_read()
+    public void Revision_below_the_floor_cannot_be_read()
     {
         using var store = RowStore.Open(Store);
         store.Do(Put("a", "1"), Put("a", "2"), Put("a", "3"));

@@ -112,7 +112,7 @@ public sealed class RowStoreCopyTests : IDisposable
     }
 
     [Fact]
-    public void What_is_there_already_is_not_touched()
+    public void Copy_leaves_an_existing_target_untouched()
     {
         using var store = Open("store");
         store.Do(Put("a"));

@@ -86,7 +86,7 @@ public sealed class RowStorePictureTests : IDisposable
     }
 
     [Fact]
-    public void What_is_disposed_is_not_used()
+    public void Disposed_view_cannot_be_used()
     {
         var store = Open();
         store.Do(Put("a"), Put("b"));

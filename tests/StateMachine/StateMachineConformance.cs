@@ -115,7 +115,7 @@ public abstract class StateMachineConformance : IDisposable
     }
 
     [Fact]
-    public void What_changes_nothing_takes_no_revision_and_leaves_the_hash()
+    public void Command_without_effect_takes_no_revision_and_leaves_the_hash()
     {
         Store.Do(Put("a"));
         var before = Store.Applied;

@@ -54,7 +54,7 @@ public sealed class TransactionCodecTests
     public void The_bytes_are_those_of_format_2() => Golden.Matches("entry-2", Whole());
 
     [Fact]
-    public void What_needs_format_3_says_so_framed_or_not()
+    public void Transaction_of_format_3_states_it_framed_or_not()
     {
         var plain = EntryCodec.EncodeTransaction(new Transaction([], [OnAmount], [new Operation.Delete("kv", Bytes("a"))], []));
         var framed = EntryCodec.EncodeFramed(Terms, Fences, plain);
@@ -115,7 +115,7 @@ public sealed class TransactionCodecTests
     }
 
     [Fact]
-    public void What_needs_format_4_says_so()
+    public void Transaction_of_format_4_states_it()
     {
         var nested = new Operation.Choose(
             [Condition.OnNumber("kv", Bytes("a"), ConditionSubject.Lease, Comparison.NotEqual, 7), Condition.OnValue("kv", Bytes("a"), Comparison.Less, Bytes("x")) with { End = Bytes("b") }],
@@ -171,7 +171,7 @@ public sealed class TransactionCodecTests
     }
 
     [Fact]
-    public void Whatever_is_written_is_read_again() => Generated.Transaction.Seeded().Sample(
+    public void Any_encoded_transaction_is_read_back() => Generated.Transaction.Seeded().Sample(
         static transaction =>
         {
             var reader = EntryCodec.ReadTransactions(EntryOf(1, EntryCodec.EncodeTransaction(transaction)));
@@ -189,7 +189,7 @@ public sealed class TransactionCodecTests
     }
 
     [Fact]
-    public void What_format_1_does_not_have_is_not_read_in_it()
+    public void Later_feature_is_not_read_in_format_1()
     {
         var entry = Whole();
         entry[0] = 1;
@@ -280,7 +280,7 @@ public sealed class TransactionCodecTests
 
     [Theory]
     [MemberData(nameof(BeyondLimits))]
-    public void What_is_beyond_a_limit_is_not_encoded(Transaction transaction) =>
+    public void Transaction_beyond_a_limit_is_not_encoded(Transaction transaction) =>
         Assert.Throws<InvariantException>(() => EntryCodec.EncodeTransaction(transaction));
 
     public static TheoryData<IdempotencyTerms?, Fence[]> NoFrames => new()
@@ -296,7 +296,7 @@ public sealed class TransactionCodecTests
 
     [Theory]
     [MemberData(nameof(NoFrames))]
-    public void What_is_no_frame_is_not_encoded(IdempotencyTerms? key, Fence[] fences) =>
+    public void Malformed_frame_is_not_encoded(IdempotencyTerms? key, Fence[] fences) =>
         Assert.Throws<InvariantException>(() => EntryCodec.EncodeFramed(key, fences, EntryCodec.EncodeTransaction(Put("a"))));
 
     [Fact]

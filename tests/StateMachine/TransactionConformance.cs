@@ -82,7 +82,7 @@ public abstract partial class TransactionConformance : IDisposable
     }
 
     [Fact]
-    public void What_comes_to_nothing_takes_no_revision()
+    public void Transaction_without_effect_takes_no_revision()
     {
         Store.Do(Put("a"));
         var before = Store.Applied;
@@ -242,7 +242,7 @@ public abstract partial class TransactionConformance : IDisposable
     [InlineData("05", "1", FailureKind.NotANumber)]
     [InlineData("5", "+1", FailureKind.NotANumber)]
     [InlineData("5", "", FailureKind.NotANumber)]
-    public void What_is_no_number_is_not_added(string value, string amount, FailureKind kind)
+    public void Add_to_a_value_that_is_no_number_fails(string value, string amount, FailureKind kind)
     {
         Store.Do(Put("n", value));
         Assert.Equal(new Outcome.Failed(1, kind, 0, ""), Failure(Store.Do(AddOf("n", amount))));

@@ -22,7 +22,7 @@ public sealed class UserJsonTests
     [InlineData("", false)]
     [InlineData("// no\n1", false)]
     [InlineData("[1,]", false)]
-    public void What_is_json_can_be_read_to_its_last_letter(string text, bool isJson)
+    public void Accepted_json_can_be_read_to_its_end(string text, bool isJson)
     {
         using var json = UserJson.TryParse(Bytes(text));
         Assert.Equal(isJson, json is not null);
@@ -39,7 +39,7 @@ public sealed class UserJsonTests
     }
 
     [Fact]
-    public void Whatever_bytes_come_nothing_is_thrown() => Gen.Select(
+    public void Arbitrary_bytes_throw_no_exception() => Gen.Select(
         Gen.OneOf("\\ud800", "\\udc00", "\"", "a", "{", "}", "[", "]", ":", ",", "1", "-", "e", ".", "\\", "\u00ff", "null", "\\u00", "\\n").Array[0, 12],
         Gen.Enum<Comparison>()).Seeded().Sample(
             static (parts, comparison) =>

@@ -94,7 +94,7 @@ public sealed class NodeShimTests : IDisposable
     }
 
     [Fact]
-    public async Task What_was_taken_back_ends_nothing()
+    public async Task Withdrawn_fault_ends_no_process()
     {
         var environment = await PrepareAsync();
         NodeShim.EndBefore(_folder, Node, DiskCalls.PositionedWrite, "log/", 1);

@@ -27,7 +27,7 @@ public sealed class DoorTests : IDisposable
     }
 
     [Fact]
-    public async Task What_is_said_arrives_in_order_in_both_directions()
+    public async Task Bytes_arrive_in_order_in_both_directions()
     {
         var (caller, called) = await ConnectAsync();
 
@@ -54,7 +54,7 @@ public sealed class DoorTests : IDisposable
     }
 
     [Fact]
-    public async Task What_is_held_arrives_after_what_is_said_on_a_newer_connection_though_its_caller_is_gone()
+    public async Task Held_bytes_of_a_closed_connection_arrive_after_those_of_a_newer_one()
     {
         var (old, oldCalled) = await ConnectAsync();
         var held = Assert.Single(_door.Hold());

@@ -49,7 +49,7 @@ public sealed class NamespaceNetworkTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task What_two_have_cut_stays_cut_until_both_mend_it()
+    public async Task Link_cut_twice_stays_cut_until_both_cuts_are_mended()
     {
         await Network.AddAsync(Way("n1", "n2"), new Weather(Cut: true));
         await Network.AddAsync(Network.Ways((_, _) => true), new Weather(Cut: true));

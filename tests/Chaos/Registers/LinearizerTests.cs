@@ -59,7 +59,7 @@ public sealed class LinearizerTests
         iter: 20_000);
 
     [Fact]
-    public void What_really_happened_in_some_order_is_sound() => Happened.Seeded().Sample(
+    public void History_of_a_real_order_is_linearizable() => Happened.Seeded().Sample(
         steps => Assert.IsType<Linearity.Sound>(Linearizer.Judge(steps)), iter: 500);
 
     [Fact]

@@ -20,7 +20,7 @@ public sealed class RegisterCheckTests
     }
 
     [Fact]
-    public void What_failed_never_happens_and_what_is_unknown_may()
+    public void Failed_write_never_takes_effect_and_an_unknown_one_may()
     {
         Assert.Empty(Judge([Ops.Write("a", "1", 0, 1).Unknown(), Ops.Read("a", "1", 2, 3)]));
         Assert.Single(Judge([Ops.Write("a", "1", 0, 1).Failed(), Ops.Read("a", "1", 2, 3)]));

@@ -77,7 +77,7 @@ public sealed class ScheduleTests
     [InlineData("25h")]
     [InlineData("-5m")]
     [InlineData("soon")]
-    public void What_is_no_time_is_refused(string text) => Assert.Null(RunCommand.Time(text));
+    public void Schedule_with_a_malformed_time_is_refused(string text) => Assert.Null(RunCommand.Time(text));
 
     [Fact]
     public void A_row_is_left_for_a_new_one_after_so_many_operations_or_unknown_outcomes()
@@ -124,7 +124,7 @@ public sealed class ScenarioTests : IDisposable
     [InlineData("""{"steps":[{"at":1,"fault":"kill-all"}],"colour":"red"}""")]
     [InlineData("[]")]
     [InlineData("nothing")]
-    public void What_is_no_scenario_is_refused(string text) => Assert.Throws<HarnessException>(() => Read(text).Plan());
+    public void Unknown_scenario_is_refused(string text) => Assert.Throws<HarnessException>(() => Read(text).Plan());
 
     private Scenario Read(string text)
     {

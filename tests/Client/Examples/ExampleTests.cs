@@ -33,7 +33,7 @@ public sealed partial class ExampleTests
     }
 
     [Fact]
-    public void Nothing_is_compiled_that_is_not_shown()
+    public void Every_compiled_example_is_shown()
     {
         var shown = InApi().Concat(InPages()).Select(example => example.Code).ToHashSet();
 
@@ -44,7 +44,7 @@ public sealed partial class ExampleTests
     [InlineData("AddRaftCluster")]
     [InlineData("LockClient.AcquireAsync")]
     [InlineData("Transaction")]
-    public void What_is_used_most_has_an_example(string member) =>
+    public void Common_calls_have_an_example(string member) =>
         Assert.Contains(InApi(), example => example.Place.Contains(member, StringComparison.Ordinal));
 
     private static IEnumerable<(string Place, string Code)> InApi() =>

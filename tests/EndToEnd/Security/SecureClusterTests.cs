@@ -75,7 +75,7 @@ public sealed class SecureClusterTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Who_has_a_certificate_of_another_authority_is_no_node()
+    public async Task Peer_with_a_certificate_of_another_authority_is_refused()
     {
         Make(3, secure: true);
         var strange = Path.Combine(_folder, "strange");

@@ -22,7 +22,7 @@ public sealed class SubscriberTests
 
     [Theory]
     [MemberData(nameof(Marks))]
-    public void What_is_of_interest_is_found_from_its_first_revision_on(long[] marks, long reached, long from, long[] few)
+    public void Change_of_interest_is_found_from_its_first_revision_on(long[] marks, long reached, long from, long[] few)
     {
         var reader = new Subscriber(new ChangeFilter());
         reader.Begin(1);
@@ -33,7 +33,7 @@ public sealed class SubscriberTests
     }
 
     [Fact]
-    public void What_is_marked_behind_what_is_taken_stays_marked()
+    public void Mark_behind_the_taken_revision_stays()
     {
         var reader = new Subscriber(new ChangeFilter());
         reader.Begin(1);
@@ -68,7 +68,7 @@ public sealed class SubscriberTests
 
     /// <summary>Marks and takes in any order, few and many: nothing that is marked is left out.</summary>
     [Fact]
-    public void Nothing_is_left_out() => Gen.Select(Gen.Bool, Gen.Int[1, 5]).Array[1, 200].Seeded().Sample(steps =>
+    public void Subscriber_misses_no_revision() => Gen.Select(Gen.Bool, Gen.Int[1, 5]).Array[1, 200].Seeded().Sample(steps =>
     {
         var reader = new Subscriber(new ChangeFilter());
         reader.Begin(1);

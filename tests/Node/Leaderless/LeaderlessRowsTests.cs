@@ -15,7 +15,7 @@ public sealed class LeaderlessRowsTests
     private static readonly RowTerms One = new(W: 1, R: 1);
 
     [Fact]
-    public async Task What_one_node_writes_every_node_reads()
+    public async Task Row_written_on_one_node_is_read_on_every_node()
     {
         await using var copies = TestCopies.Start(3);
         var written = Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("42", "1"));
@@ -260,7 +260,7 @@ public sealed class LeaderlessRowsTests
     }
 
     [Fact]
-    public async Task Nobody_can_ask_for_more_copies_than_there_are()
+    public async Task Request_for_more_copies_than_exist_is_refused()
     {
         await using var copies = TestCopies.Start(3);
         Assert.Equal(new RowOutcome.BeyondCopies("w", 3), await copies[1].PutAsync("42", "1", new RowTerms(W: 4)));

@@ -36,7 +36,7 @@ public sealed class NodeSpaceTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task What_the_store_needs_to_work_with_comes_on_top()
+    public async Task Working_room_of_the_store_is_added_to_the_reserve()
     {
         var working = 4_000L;
         await using var space = new NodeSpace("n1", _folder.Path, () => "store", 800, _volume, _time, NullLogger.Instance) { Working = () => working };
@@ -49,7 +49,7 @@ public sealed class NodeSpaceTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Nothing_stated_is_a_tenth_of_a_small_disk()
+    public async Task Default_reserve_is_a_tenth_of_a_small_disk()
     {
         await using var space = Space(reserve: null);
         Assert.Equal(1_000, space.Room.Reserve);

@@ -57,7 +57,7 @@ public sealed class CopyFormatTests
     });
 
     [Fact]
-    public void What_adds_nothing_leaves_the_record_itself() => AnyVersion.Array[1, 3].Seeded().Sample(static versions =>
+    public void Merge_that_adds_nothing_returns_the_same_record() => AnyVersion.Array[1, 3].Seeded().Sample(static versions =>
     {
         ReadOnlyMemory<byte> record = CopyRecord.Encode(RowVersions.Of(Seen.Nothing, versions.DistinctBy(version => version.Stamp)));
         Assert.True(CopyRecord.Merge(record, record.ToArray()).Equals(record));

@@ -51,6 +51,6 @@ public sealed class SystemRowTests
     [InlineData("""{"guard":[],"fence":"31","waiters":[]}""")]
     [InlineData("""{"guard":[],"fence":31,"owner":"a","waiters":[]}""")]
     [InlineData("""{"guard":[],"fence":31}""")]
-    public void What_is_no_lock_is_not_guessed_at(string json) =>
+    public void Malformed_lock_row_is_not_guessed_at(string json) =>
         Assert.Throws<InvariantException>(() => LockRow.Read(Encoding.UTF8.GetBytes(json)));
 }

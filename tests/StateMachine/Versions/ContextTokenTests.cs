@@ -9,7 +9,7 @@ public sealed class ContextTokenTests
         .Select(origins => Seen.Of(origins.DistinctBy(origin => origin.Item1)));
 
     [Fact]
-    public void What_is_written_is_read_again() => Gen.Select(AnySeen, Gen.Byte.Array[0, 20])
+    public void Written_context_is_read_back() => Gen.Select(AnySeen, Gen.Byte.Array[0, 20])
         .Seeded().Sample((seen, place) => Assert.Equal(seen, ContextToken.Read(ContextToken.Write(seen, place), place)));
 
     [Fact]
@@ -17,7 +17,7 @@ public sealed class ContextTokenTests
         Assert.Null(ContextToken.Read(ContextToken.Write(Seen.Of([(1, 2)]), "a"u8), "b"u8));
 
     [Fact]
-    public void Whatever_else_is_sent_is_none() => Gen.Select(AnySeen, Gen.Int[0, 1000], Gen.Char.AlphaNumeric).Seeded().Sample((seen, at, letter) =>
+    public void Other_text_is_not_taken_for_a_context() => Gen.Select(AnySeen, Gen.Int[0, 1000], Gen.Char.AlphaNumeric).Seeded().Sample((seen, at, letter) =>
     {
         var token = ContextToken.Write(seen, "a"u8).ToCharArray();
         at %= token.Length;

@@ -34,7 +34,7 @@ public sealed class MergedRowTests
     });
 
     [Fact]
-    public void What_is_written_is_read_again() => _steps.Seeded().Sample(static steps => Assert.All(
+    public void Written_merged_row_is_read_back() => _steps.Seeded().Sample(static steps => Assert.All(
         Run(steps).Where(row => row.Seen.Origins.Length > 0),
         row => Same(row, CopyRecord.Read(CopyRecord.Encode(RowVersions.Of(row))).Merged!)));
 

@@ -44,7 +44,7 @@ public sealed class MembershipTests
     }
 
     [Fact]
-    public async Task What_all_voters_are_to_have_those_who_came_later_must_have_too()
+    public async Task Write_for_all_voters_waits_for_those_that_joined_later()
     {
         await using var cluster = await TestCluster.StartAsync(1);
         var alone = await cluster.LeaderAsync(Cancellation);

@@ -36,7 +36,7 @@ public sealed class SortedRecordsTests
         }, iter: 60);
 
     [Fact]
-    public void Nothing_is_written_to_a_disk_without_room()
+    public void Sorting_writes_nothing_to_a_disk_without_room()
     {
         using var folder = new TemporaryFolder();
         using var sorted = new SortedRecords(folder.Path, 100, static bytes => bytes < 100);
