@@ -30,6 +30,8 @@ public sealed class HotRowsTests
                     record.AsSpan().Fill((byte)at);
                     noted[key] = (new RowMetadata(at + 1, 1, at + 1), record);
                     hot.Set(KeyOf(key), noted[key].Held, record);
+                    Check(hot, noted, key);
+                    SetOften(hot, key, noted[key].Held, record);
                     Assert.Equal(KeyOf(key).Length + record.Length <= HotRows.LongestRow, hot.TryGet(KeyOf(key), out _, out _));
                 }
 
@@ -52,13 +54,33 @@ public sealed class HotRowsTests
         var hot = new HotRows();
         for (var key = 0; key < 100_000; key++)
         {
-            hot.Set(KeyOf(key), new RowMetadata(key + 1, 1, 1), [1]);
+            SetOften(hot, key, new RowMetadata(key + 1, 1, 1), [1]);
         }
 
         var kept = Enumerable.Range(0, 100_000).Where(key => hot.TryGet(KeyOf(key), out _, out _)).ToList();
         Assert.InRange(kept.Count, 32_000, 32_768);
         Assert.All(kept, key => Assert.True(hot.TryGet(KeyOf(key), out var held, out _) && held.Revision == key + 1));
         Assert.InRange(kept.Count(key => key >= 50_000), kept.Count / 2, kept.Count);
+    }
+
+    [Fact]
+    public void Row_that_is_written_once_takes_no_place()
+    {
+        var hot = new HotRows();
+        hot.Set(KeyOf(1), new RowMetadata(1, 1, 1), [1]);
+        Assert.False(hot.TryGet(KeyOf(1), out _, out _));
+
+        hot.Set(KeyOf(1), new RowMetadata(2, 1, 2), [2]);
+        Assert.True(hot.TryGet(KeyOf(1), out _, out _));
+    }
+
+    private static void SetOften(HotRows hot, int key, RowMetadata held, byte[] record)
+    {
+        var rowKey = KeyOf(key);
+        for (var times = 0; times < 40 && !hot.TryGet(rowKey, out _, out _); times++)
+        {
+            hot.Set(rowKey, held, record);
+        }
     }
 
     private static byte[] KeyOf(int key) => System.Text.Encoding.UTF8.GetBytes(string.Create(System.Globalization.CultureInfo.InvariantCulture, $"kv{key}"));

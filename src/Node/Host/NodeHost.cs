@@ -163,7 +163,7 @@ internal sealed partial class NodeHost(
                 : null;
             LogServing(log, options.Node, options.Cluster, Addresses.Show(options.Http), options.Peer.ToString(), Product.Version);
             using var playing = new CancellationTokenSource();
-            var rehearsal = Rehearsal.IsOfUse
+            var rehearsal = Rehearsal.IsOfUse && Environment.GetEnvironmentVariable("RAFTCLUSTER_REHEARSAL") != "off"
                 ? Rehearsal.WhenCalmAsync(consensus, log, new LogRing(time), time, _ofLeaders.Concat(ApiListener.OfRequests()), playing.Token)
                 : Task.CompletedTask;
             await using var announcer = AddressAnnouncer.Start(options, consensus, time, log);

@@ -21,6 +21,10 @@ internal sealed class HotRows
 
     // A part of each key's hash. They fit the processor's cache, so a row that is not here costs no look at four others.
     private readonly ushort[] _tags = new ushort[Sets * PlacesOfSet];
+
+    // The tags of rows that were written once, and have no place yet.
+    private readonly ushort[] _seen = new ushort[Sets * PlacesOfSet];
+    private uint _chance;
     private int _next;
 
     /// <summary>Looks for a row.</summary>
@@ -41,7 +45,7 @@ internal sealed class HotRows
         return false;
     }
 
-    /// <summary>Notes what a row is now.</summary>
+    /// <summary>Notes what a row is now. A row gets a place when it is written again: copies of rows that never come again cost time and cache.</summary>
     public void Set(ReadOnlySpan<byte> rowKey, in RowMetadata held, ReadOnlySpan<byte> record)
     {
         var at = Find(rowKey, out var hash);
@@ -49,6 +53,15 @@ internal sealed class HotRows
         if (length > LongestRow)
         {
             Empty(at);
+            return;
+        }
+
+        ref var seen = ref _seen[hash % (Sets * PlacesOfSet)];
+        if (at < 0 && seen != TagOf(hash))
+        {
+            // Half of the rivals for a tag's slot leave it alone, or two rows that take turns would keep each other out for ever.
+            _chance = (_chance * 1_664_525) + 1_013_904_223;
+            seen = seen == 0 || _chance > int.MaxValue ? TagOf(hash) : seen;
             return;
         }
 
