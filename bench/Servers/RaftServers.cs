@@ -95,6 +95,21 @@ internal sealed class RaftServers(string program, string folder, params string[]
         return answer.IsSuccessStatusCode;
     }
 
+    /// <summary>
+    /// Has the cluster use its newest formats. It keeps those of version 0.1.0, for a way back, until a request needs more. That version
+    /// itself refuses the request as malformed.
+    /// </summary>
+    public Task RaiseFormatsAsync(CancellationToken stop) => Until.AnsweredAsync(
+        "the state version is raised",
+        _processes,
+        async () =>
+        {
+            using var body = new StringContent("""{"then":[{"op":"append","key":"x","value":"x"},{"op":"delete","key":"x"}]}""");
+            using var answer = await _http.PostAsync(new Uri($"http://{_nodes[0]}/v1/txn"), body, stop);
+            return answer.IsSuccessStatusCode || answer.StatusCode == HttpStatusCode.BadRequest ? "raised" : null;
+        },
+        stop);
+
     /// <summary>Waits until a node answers a path with success.</summary>
     public Task ServesAsync(IPEndPoint node, string path, CancellationToken stop) => Until.AnsweredAsync(
         $"raftcluster's {node} is ready",
