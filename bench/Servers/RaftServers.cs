@@ -104,7 +104,7 @@ internal sealed class RaftServers(string program, string folder, params string[]
         _processes,
         async () =>
         {
-            using var body = new StringContent("""{"then":[{"op":"append","key":"x","value":"x"},{"op":"delete","key":"x"}]}""");
+            using var body = new StringContent("""{"then":[{"op":"append","key":"x","value":"x"},{"op":"delete","key":"x"}]}""", null, "application/json");
             using var answer = await _http.PostAsync(new Uri($"http://{_nodes[0]}/v1/txn"), body, stop);
             return answer.IsSuccessStatusCode || answer.StatusCode == HttpStatusCode.BadRequest ? "raised" : null;
         },
