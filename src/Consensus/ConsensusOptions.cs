@@ -1,7 +1,5 @@
 using System.Collections.Immutable;
 using System.Net;
-using RaftCluster.Node.Consensus.Elections;
-using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus;
@@ -108,5 +106,5 @@ public sealed record ConsensusOptions
     public ConsensusMeasures Measures { get; init; } = new();
 
     /// <summary>Up to which version entries may be proposed under a configuration.</summary>
-    internal int StateVersionOf(Members.ClusterConfiguration configuration) => Math.Max(configuration.StateVersion, FirstStateVersion);
+    internal int StateVersionOf(ClusterConfiguration configuration) => Math.Max(configuration.StateVersion, FirstStateVersion);
 }

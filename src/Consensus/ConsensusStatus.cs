@@ -1,7 +1,4 @@
 using System.Collections.Immutable;
-using RaftCluster.Node.Consensus.Elections;
-using RaftCluster.Node.Consensus.Members;
-using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Consensus.Telemetry;
 
 namespace RaftCluster.Node.Consensus;
@@ -48,6 +45,12 @@ public sealed record MemberStatus(
     /// <summary>How long it lately took to answer heartbeats; null for this node itself.</summary>
     public LatencyWindow? RoundTrips { get; init; }
 }
+
+/// <summary>How far a snapshot has come on its way.</summary>
+/// <param name="Index">The entry it stands at.</param>
+/// <param name="Sent">The bytes that the receiver has.</param>
+/// <param name="Total">The bytes of all its files.</param>
+public sealed record SnapshotProgress(long Index, long Sent, long Total);
 
 /// <summary>The room on another node's disk, as it says with each answer to its leader.</summary>
 /// <param name="Free">Its free bytes.</param>

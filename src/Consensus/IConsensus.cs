@@ -1,4 +1,3 @@
-using RaftCluster.Node.Consensus.Elections;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Consensus;

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using RaftCluster.Node.Consensus.Transport;
 
 namespace RaftCluster.Node.Consensus;
 
@@ -47,7 +46,7 @@ internal interface ICopyLink
     /// <param name="read">Reads the answer's body, of which it may keep nothing.</param>
     /// <param name="limit">How long the answer may take.</param>
     /// <param name="token">Cancels the call.</param>
-    /// <exception cref="PeerUnavailableException">No answer: perhaps it did what it was asked for.</exception>
+    /// <exception cref="Transport.PeerUnavailableException">No answer: perhaps it did what it was asked for.</exception>
     ValueTask<TReply> AskCopyAsync<TReply>(
         PeerChannel channel, ReadOnlyMemory<byte> frame, Func<ReadOnlyMemory<byte>, TReply> read, TimeSpan limit, CancellationToken token);
 }

@@ -1,5 +1,3 @@
-using RaftCluster.Node.Consensus.Members;
-
 namespace RaftCluster.Node.Consensus;
 
 /// <summary>Changes the members of the cluster.</summary>

@@ -41,12 +41,12 @@ public sealed class ArrowTests
         Assert.All(knowing, path => Assert.StartsWith(folder, path, StringComparison.Ordinal));
     }
 
-    [Theory, InlineData("src/StateMachine"), InlineData("src/Node")]
+    [Theory, InlineData("src/StateMachine"), InlineData("src/Consensus"), InlineData("src/Node")]
     public void Table_of_layers_has_one_row_for_each_folder(string project) => Assert.Equal(
         Repository.Sources(project).Select(Layers.FolderOf).Distinct().Order(StringComparer.Ordinal),
         Layers.Read(project).Select(layer => layer.Folder).Order(StringComparer.Ordinal));
 
-    [Theory, InlineData("src/StateMachine"), InlineData("src/Node")]
+    [Theory, InlineData("src/StateMachine"), InlineData("src/Consensus"), InlineData("src/Node")]
     public void Folder_uses_only_those_above_it_in_the_table(string project)
     {
         var order = Layers.Read(project).ConvertAll(layer => layer.Folder);

@@ -1,6 +1,7 @@
 using DotNext.Net.Cluster.Consensus.Raft;
 using RaftCluster.Node.Consensus.Raft;
 using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.Node.Consensus.Voting;
 
 namespace RaftCluster.Node.Consensus.Elections;
 
@@ -26,7 +27,7 @@ internal sealed class Ballots(RaftNode raft, Candidacy candidacy, LeaderContact 
         var would = await raft.OnPreVoteAsync(candidate, vote.Term, vote.LastIndex, vote.LastTerm, token).ConfigureAwait(false);
         if (would.Value == PreVoteResult.Accepted)
         {
-            candidacy.HoldBack(ElectionTimer.Step(options.ElectionTimeout) * 2);
+            candidacy.HoldBack(Election.Step(options.ElectionTimeout) * 2);
         }
 
         return new VoteReply(would.Term, (byte)would.Value);
@@ -49,7 +50,7 @@ internal sealed class Ballots(RaftNode raft, Candidacy candidacy, LeaderContact 
             var does = await raft.OnVoteAsync(candidate, vote.Term, vote.LastIndex, vote.LastTerm, token).ConfigureAwait(false);
             if (does.Value)
             {
-                candidacy.HoldBack(ElectionTimer.Step(options.ElectionTimeout) * 2);
+                candidacy.HoldBack(Election.Step(options.ElectionTimeout) * 2);
             }
 
             if (does.Value || vote.Kind != VoteKind.HandedOver || !leads || raft.Term >= vote.Term || tries == MostTries)

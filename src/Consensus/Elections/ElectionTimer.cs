@@ -1,6 +1,6 @@
 using System.Diagnostics;
-using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Consensus.Raft;
+using RaftCluster.Node.Consensus.Voting;
 
 namespace RaftCluster.Node.Consensus.Elections;
 
@@ -16,15 +16,11 @@ internal sealed partial class ElectionTimer(
     public const int TimeoutsOfLastResort = 4;
 
     private static readonly TimeSpan _shortest = TimeSpan.FromMilliseconds(1);
-    private static readonly TimeSpan _longestStep = TimeSpan.FromMilliseconds(100);
 
     private readonly Lock _gate = new();
     private readonly CancellationTokenSource _stopping = new();
     private readonly SemaphoreSlim _wake = new(0);
     private Task _running = Task.CompletedTask;
-
-    /// <summary>By how much a node lets another one go first: time for an election, however long the silence before it.</summary>
-    public static TimeSpan Step(TimeSpan electionTimeout) => electionTimeout / 6 < _longestStep ? electionTimeout / 6 : _longestStep;
 
     /// <summary>Begins to watch.</summary>
     public void Start()
@@ -115,7 +111,7 @@ internal sealed partial class ElectionTimer(
                 }
                 else if (candidacy.IsHeldBack)
                 {
-                    await RestAsync(Step(options.ElectionTimeout) / 4, token).ConfigureAwait(false);
+                    await RestAsync(Election.Step(options.ElectionTimeout) / 4, token).ConfigureAwait(false);
                 }
                 else if (!candidacy.MayStand(raft.Term) && raft.Leader is null)
                 {
@@ -185,14 +181,14 @@ internal sealed partial class ElectionTimer(
             return TimeSpan.Zero;
         }
 
-        var turn = Step(options.ElectionTimeout) * Rank();
+        var turn = Election.Step(options.ElectionTimeout) * Rank();
         return contact.Gone is { } gone ? turn - gone : options.ElectionTimeout + turn - contact.Silence;
     }
 
     /// <summary>Longer with each failure, up to the election timeout: without a majority nobody gains by asking often.</summary>
     private TimeSpan Pause(int failures)
     {
-        var first = Step(options.ElectionTimeout) * (1 + Rank()) / 2;
+        var first = Election.Step(options.ElectionTimeout) * (1 + Rank()) / 2;
         var pause = first * Math.Pow(2, Math.Min(failures, 10));
         return pause < options.ElectionTimeout ? pause : options.ElectionTimeout;
     }

@@ -1,7 +1,9 @@
 using System.Runtime.CompilerServices;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Raft;
+using RaftCluster.Node.Consensus.Reads;
 using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.Node.Consensus.Writes;
 
 namespace RaftCluster.Node.Consensus.Elections;
 

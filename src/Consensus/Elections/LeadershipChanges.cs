@@ -1,5 +1,8 @@
-using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Consensus.Raft;
+using RaftCluster.Node.Consensus.Reads;
+using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.Node.Consensus.Voting;
+using RaftCluster.Node.Consensus.Writes;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Consensus.Elections;
@@ -72,7 +75,7 @@ internal sealed partial class LeadershipChanges(
             {
                 candidacy.Call(raft.Term);
                 timer.Wake();
-                await known.Watch.WaitForChangeAsync(null, ElectionTimer.Step(options.ElectionTimeout), cancellation).ConfigureAwait(false);
+                await known.Watch.WaitForChangeAsync(null, Election.Step(options.ElectionTimeout), cancellation).ConfigureAwait(false);
                 if (known.Leader is { } leader)
                 {
                     return leader.Id == options.Self.Id

@@ -1,4 +1,4 @@
-using RaftCluster.Node.Consensus.Members;
+using RaftCluster.Node.Consensus.Raft;
 using RaftCluster.Node.Consensus.Transport;
 
 namespace RaftCluster.Node.Consensus.Elections;

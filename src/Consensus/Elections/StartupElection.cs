@@ -1,8 +1,8 @@
 using DotNext.Net.Cluster.Consensus.Raft;
 using RaftCluster.Node.Consensus.Log;
-using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Consensus.Raft;
 using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.Node.Consensus.Voting;
 
 namespace RaftCluster.Node.Consensus.Elections;
 

@@ -1,3 +1,6 @@
+using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.Node.Consensus.Writes;
+
 namespace RaftCluster.Node.Consensus.Forwarding;
 
 /// <summary>Where the leader proposes what followers were asked for: all of a frame together, each transaction decided by itself.</summary>

@@ -1,6 +1,7 @@
+using RaftCluster.Node.Consensus.CatchUp;
+using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Raft;
-using RaftCluster.Node.Consensus.Snapshots;
 
 namespace RaftCluster.Node.Consensus.Members;
 
@@ -34,7 +35,7 @@ internal sealed class ConfigurationWatch(
         Volatile.Write(ref _adopted, null);
         if (configuration.StateVersion > options.StateVersion)
         {
-            stopOverRows(ExitCode.DataFolder, ConsensusNode.TooNew(options.Self.Id, configuration.StateVersion, options.StateVersion));
+            stopOverRows(ExitCode.DataFolder, ExclusionMessages.TooNew(options.Self.Id, configuration.StateVersion, options.StateVersion));
             throw new OperationCanceledException("this node is stopping");
         }
 
@@ -63,7 +64,7 @@ internal sealed class ConfigurationWatch(
     {
         if (!_removed.Task.IsCompleted && callers.Committed is var committed && committed.Configuration.Find(options.Self.Id) is null)
         {
-            _removed.TrySetResult(ConsensusNode.RemovalOf(options.Self.Id, committed));
+            _removed.TrySetResult(ExclusionMessages.RemovalOf(options.Self.Id, committed));
         }
     }
 }

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using DotNext.Net.Cluster;
+using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Raft;
 

@@ -1,5 +1,5 @@
 using DotNext.Net.Cluster.Consensus.Raft;
-using RaftCluster.Node.Consensus.Elections;
+using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Raft;
 

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Log;
 
 namespace RaftCluster.Node.Consensus.Members;

@@ -1,5 +1,6 @@
-using RaftCluster.Node.Consensus.Snapshots;
-using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.Node.Consensus.CatchUp;
+using RaftCluster.Node.Consensus.Configurations;
+using RaftCluster.Node.Consensus.Raft;
 
 namespace RaftCluster.Node.Consensus.Members;
 

@@ -2,11 +2,11 @@ using System.Net;
 using DotNext.IO;
 using DotNext.Net.Cluster;
 using DotNext.Net.Cluster.Consensus.Raft;
-using RaftCluster.Node.Consensus.Elections;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.Node.Consensus.Voting;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Raft;

@@ -1,10 +1,9 @@
 using System.Diagnostics;
 using DotNext.Net.Cluster;
 using DotNext.Net.Cluster.Consensus.Raft;
-using RaftCluster.Node.Consensus.Elections;
 using RaftCluster.Node.Consensus.Log;
-using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.Node.Consensus.Voting;
 
 namespace RaftCluster.Node.Consensus.Raft;
 
@@ -31,7 +30,7 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     {
         _peers = peers;
         _timeout = Configuration.Shortest(options);
-        _longestStand = ElectionTimer.Step(options.ElectionTimeout);
+        _longestStand = Election.Step(options.ElectionTimeout);
         _measures = options.Measures;
         _stop = stop;
         Logger = new RoundLogger(logger);

@@ -2,6 +2,7 @@ using System.IO.Pipelines;
 using System.Net;
 using System.Net.Sockets;
 using DotNext.Net.Cluster.Consensus.Raft;
+using RaftCluster.Node.Consensus.Hosting;
 using RaftCluster.Node.Consensus.Transport;
 
 namespace RaftCluster.Node.Consensus.Rehearsals;

@@ -3,11 +3,14 @@ using System.Net;
 using System.Net.Sockets;
 using System.Runtime.CompilerServices;
 using DotNext.Net.Cluster.Consensus.Raft;
+using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Elections;
 using RaftCluster.Node.Consensus.Log;
-using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Consensus.Raft;
+using RaftCluster.Node.Consensus.Reads;
 using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.Node.Consensus.Voting;
+using RaftCluster.Node.Consensus.Writes;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Rehearsals;

@@ -1,5 +1,5 @@
+using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Log;
-using RaftCluster.Node.Consensus.Members;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 

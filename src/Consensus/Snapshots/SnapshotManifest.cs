@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using System.Collections.Immutable;
 using System.Text;
-using RaftCluster.Node.Consensus.Members;
+using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.StateMachine;
 

@@ -6,12 +6,6 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Consensus.Snapshots;
 
-/// <summary>How far a snapshot has come on its way.</summary>
-/// <param name="Index">The entry it stands at.</param>
-/// <param name="Sent">The bytes that the receiver has.</param>
-/// <param name="Total">The bytes of all its files.</param>
-public sealed record SnapshotProgress(long Index, long Sent, long Total);
-
 /// <summary>
 /// Sends a copy of the rows to a follower whose next entry is not in this node's log any more. It runs beside the rounds
 /// of replication, over a connection of its own, and acknowledges nothing.

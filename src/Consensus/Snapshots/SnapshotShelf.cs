@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Security.Cryptography;
-using RaftCluster.Node.Consensus.Members;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 

@@ -45,7 +45,7 @@ internal static class SpanAttributes
     public const string Consistency = "raftcluster.consistency";
 
     /// <summary>A write's durability, as the request header <c>Raft-Durability</c> has it.</summary>
-    public const string Durability = "raftcluster.durability";
+    public const string WriteDurability = "raftcluster.durability";
 
     /// <summary>The node that sent the request on.</summary>
     public const string ForwardedBy = "raftcluster.forwarded_by";

@@ -37,9 +37,6 @@ internal enum FrameKind : byte
 /// </summary>
 internal static class Frame
 {
-    /// <summary>The newest protocol this code speaks; <see cref="ProtocolRange.Own"/> has the oldest.</summary>
-    public const ushort Protocol = 7;
-
     /// <summary>Since this one a hello says which protocols its sender speaks. What a newer hello adds comes behind, and is passed over.</summary>
     private const ushort FirstWithRange = 4;
 

@@ -1,5 +1,3 @@
-using RaftCluster.Node.Consensus.Forwarding;
-
 namespace RaftCluster.Node.Consensus.Transport;
 
 /// <summary>What a node does for the others beside the library's part.</summary>

@@ -1,4 +1,3 @@
-using RaftCluster.Node.Consensus.Forwarding;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.StateMachine;
 

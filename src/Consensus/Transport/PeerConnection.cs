@@ -177,7 +177,7 @@ internal sealed partial class PeerConnection(
                 var (removedBy, refusal) = kind == FrameKind.Removed
                     ? Frame.ReadRemoved(body.Span)
                     : (0, Encoding.UTF8.GetString(body.Span));
-                if (refusal != _lastRefusal && !PeerServer.IsPassing(refusal))
+                if (refusal != _lastRefusal && !HelloRefusal.IsPassing(refusal))
                 {
                     Log.Refused(logger, to.Id, to.Peer.ToString(), refusal);
                     _lastRefusal = refusal;

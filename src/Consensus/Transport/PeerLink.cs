@@ -1,5 +1,4 @@
 using System.Buffers;
-using RaftCluster.Node.Consensus.Forwarding;
 
 namespace RaftCluster.Node.Consensus.Transport;
 

@@ -3,8 +3,6 @@ using System.IO.Hashing;
 using System.Net;
 using System.Text;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Elections;
-using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Security;
 using RaftCluster.StateMachine;
 

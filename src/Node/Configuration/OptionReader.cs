@@ -2,8 +2,6 @@ using System.Collections;
 using System.Collections.Immutable;
 using System.Globalization;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Elections;
-using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Shared;
 using RaftCluster.StateMachine;
 

@@ -1,6 +1,6 @@
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Members;
+using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Supervision;
 using RaftCluster.StateMachine;
 

@@ -1,6 +1,5 @@
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Faults;
 
@@ -17,12 +16,12 @@ internal static partial class StartChecks
         {
             return new StartFault(
                 ExitCode.Removed,
-                $"{ConsensusNode.RemovalOf(options.Node, committed)}; to join again, start it with --join and another data folder than {folder.Path}");
+                $"{ExclusionMessages.RemovalOf(options.Node, committed)}; to join again, start it with --join and another data folder than {folder.Path}");
         }
 
         if (newest.StateVersion > options.StateVersion)
         {
-            return new StartFault(ExitCode.DataFolder, ConsensusNode.TooNew(options.Node, newest.StateVersion, options.StateVersion));
+            return new StartFault(ExitCode.DataFolder, ExclusionMessages.TooNew(options.Node, newest.StateVersion, options.StateVersion));
         }
 
         if (options.StatedMembers is { } stated

@@ -1,6 +1,5 @@
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Elections;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;

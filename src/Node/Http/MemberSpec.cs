@@ -1,4 +1,4 @@
-using RaftCluster.Node.Consensus.Members;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Http.OpenApi;
 using static RaftCluster.Node.Api.ProblemCode;
 using static RaftCluster.Node.Http.OpenApi.Parameter;

@@ -4,8 +4,8 @@ using System.Text;
 using System.Text.Json;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Telemetry;
-using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Diagnosis;
 
 namespace RaftCluster.Node.Http;
@@ -64,7 +64,7 @@ internal static class NodeView
     {
         json.WriteString("node", api.Options.Node);
         json.WriteString("version", Product.Version);
-        json.WriteNumber("protocol", Frame.Protocol);
+        json.WriteNumber("protocol", ProtocolRange.Newest);
         json.WriteString("runtime", RuntimeInformation.FrameworkDescription);
         json.WriteString("system", RuntimeInformation.OSDescription);
         json.WriteNumber("processors", Environment.ProcessorCount);

@@ -86,7 +86,7 @@ internal static class RequestSpan
         if (call.IsOfRows)
         {
             _ = call.IsWrite
-                ? span.SetTag(SpanAttributes.Durability, HttpCodes.Text(call.Terms.Durability))
+                ? span.SetTag(SpanAttributes.WriteDurability, HttpCodes.Text(call.Terms.Durability))
                 : span.SetTag(SpanAttributes.Consistency, ReadAdmission.Word(call.Terms.Consistency));
         }
 

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Transport;
 
 namespace RaftCluster.Node.Leaderless;
 

@@ -1,4 +1,4 @@
-using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine.Copies;
 using RaftCluster.StateMachine.Versions;

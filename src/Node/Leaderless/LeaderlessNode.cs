@@ -1,6 +1,5 @@
 using RaftCluster.Node.Backups;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Routing;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Versions;

@@ -1,4 +1,4 @@
-using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Leaderless;
 

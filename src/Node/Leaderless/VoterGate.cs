@@ -1,5 +1,4 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Transport;
 
 namespace RaftCluster.Node.Leaderless;
 

@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Text.Json.Serialization;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Members;
 
 namespace RaftCluster.Node.Membership;
 
@@ -64,8 +63,8 @@ internal static class MemberWords
 
     public static string Of(Promotion promotion) => promotion switch
     {
-        Consensus.Members.Promotion.Auto => "auto",
-        Consensus.Members.Promotion.Manual => "manual",
+        Consensus.Promotion.Auto => "auto",
+        Consensus.Promotion.Manual => "manual",
         _ => "never",
     };
 
@@ -80,9 +79,9 @@ internal static class MemberWords
     /// <returns>Null for another word.</returns>
     public static Promotion? Promotion(string word) => word switch
     {
-        "auto" => Consensus.Members.Promotion.Auto,
-        "manual" => Consensus.Members.Promotion.Manual,
-        "never" => Consensus.Members.Promotion.Never,
+        "auto" => Consensus.Promotion.Auto,
+        "manual" => Consensus.Promotion.Manual,
+        "never" => Consensus.Promotion.Never,
         _ => null,
     };
 }

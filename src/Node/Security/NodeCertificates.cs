@@ -2,7 +2,6 @@ using System.Net.Security;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Faults;
 
 namespace RaftCluster.Node.Security;

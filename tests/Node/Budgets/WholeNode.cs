@@ -7,6 +7,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node.Backups;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Hosting;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Host;
 using RaftCluster.Node.Leases;

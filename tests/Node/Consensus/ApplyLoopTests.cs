@@ -1,5 +1,6 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Writes;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.StateMachine;
 

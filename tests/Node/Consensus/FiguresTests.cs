@@ -1,4 +1,5 @@
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Hosting;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.EndToEnd.Cluster;
 using static RaftCluster.Tests.StateMachine.Entries;

@@ -1,4 +1,5 @@
 using CsCheck;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Transport;
 

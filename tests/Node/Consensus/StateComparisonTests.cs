@@ -1,6 +1,7 @@
 using RaftCluster.Node;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.Node.Consensus.Writes;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Tests.Node.Consensus;

@@ -1,5 +1,4 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Tests.Node.Space;
 
 namespace RaftCluster.Tests.Node.Http;

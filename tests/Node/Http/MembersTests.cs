@@ -1,6 +1,5 @@
 using System.Net;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Members;
 
 namespace RaftCluster.Tests.Node.Http;
 

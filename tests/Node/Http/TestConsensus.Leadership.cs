@@ -1,5 +1,4 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Elections;
 
 namespace RaftCluster.Tests.Node.Http;
 

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Members;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Tests.Node.Http;

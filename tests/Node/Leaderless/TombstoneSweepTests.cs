@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Leaderless;
 using RaftCluster.StateMachine.Copies;

@@ -3,8 +3,6 @@ using System.Text;
 using System.Text.RegularExpressions;
 using RaftCluster.Node.Backups;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Members;
-using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Metrics;
 using RaftCluster.Tests.Architecture;
 using RaftCluster.Tests.EndToEnd.Cluster;

@@ -1,7 +1,5 @@
 using System.Globalization;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Elections;
-using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Membership;
 using RaftCluster.StateMachine;
 

@@ -1,5 +1,4 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Elections;
 using RaftCluster.Node.Routing;
 
 namespace RaftCluster.Node.Api;

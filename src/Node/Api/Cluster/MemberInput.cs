@@ -1,7 +1,6 @@
 using System.Text.Json;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Membership;
 
 namespace RaftCluster.Node.Api;

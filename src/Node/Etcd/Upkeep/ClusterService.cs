@@ -1,6 +1,5 @@
 using Google.Protobuf;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Rows;
 using RaftCluster.Node.Etcd.Wire;

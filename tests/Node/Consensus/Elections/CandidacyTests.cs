@@ -1,6 +1,7 @@
 using System.Net;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Elections;
+using RaftCluster.Node.Consensus.Voting;
 
 namespace RaftCluster.Tests.Node.Consensus.Elections;
 

@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Elections;
+using RaftCluster.Node.Consensus.Hosting;
 
 namespace RaftCluster.Tests.Node.Consensus.Elections;
 

@@ -1,4 +1,4 @@
-using RaftCluster.Node.Consensus.Elections;
+using RaftCluster.Node.Consensus.Voting;
 
 namespace RaftCluster.Tests.Node.Consensus.Elections;
 

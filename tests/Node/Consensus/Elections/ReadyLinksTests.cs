@@ -1,6 +1,5 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Elections;
-using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Tests.Node.Consensus.StockDefects.Scripted;
 
 namespace RaftCluster.Tests.Node.Consensus.Elections;

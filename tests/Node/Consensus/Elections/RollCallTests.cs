@@ -1,4 +1,4 @@
-using RaftCluster.Node.Consensus.Elections;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Tests.Node.Leases;
 
 namespace RaftCluster.Tests.Node.Consensus.Elections;

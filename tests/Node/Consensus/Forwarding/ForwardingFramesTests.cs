@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using CsCheck;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Forwarding;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.StateMachine;
 

@@ -1,6 +1,6 @@
 using System.Buffers;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.Node.Consensus.Hosting;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Tests.Node.Consensus.Forwarding;

@@ -1,6 +1,5 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Elections;
-using RaftCluster.Node.Consensus.Members;
+using RaftCluster.Node.Consensus.Hosting;
 using RaftCluster.Tests.Node.Consensus.Elections;
 
 namespace RaftCluster.Tests.Node.Consensus.Membership;

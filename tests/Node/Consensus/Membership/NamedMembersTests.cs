@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Members;
+using RaftCluster.Node.Consensus.Configurations;
 
 namespace RaftCluster.Tests.Node.Consensus.Membership;
 

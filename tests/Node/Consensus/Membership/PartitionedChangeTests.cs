@@ -1,6 +1,6 @@
 using System.Text;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Members;
+using RaftCluster.Node.Consensus.Hosting;
 using RaftCluster.Tests.Node.Consensus.Elections;
 
 namespace RaftCluster.Tests.Node.Consensus.Membership;

@@ -1,5 +1,5 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Members;
+using RaftCluster.Node.Consensus.Hosting;
 
 namespace RaftCluster.Tests.Node.Consensus.Membership;
 

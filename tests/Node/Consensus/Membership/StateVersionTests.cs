@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.StateMachine;
 using ExitCode = RaftCluster.Node.ExitCode;

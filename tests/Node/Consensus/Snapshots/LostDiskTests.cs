@@ -1,9 +1,7 @@
 using System.Text;
 using RaftCluster.Node;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Elections;
 using RaftCluster.Node.Consensus.Log;
-using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Tests.Node.Consensus.StockDefects.Scripted;
 

@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.StateMachine;

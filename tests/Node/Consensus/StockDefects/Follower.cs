@@ -4,7 +4,6 @@ using DotNext.Net.Cluster.Consensus.Raft.StateMachine;
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Log;
-using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Consensus.Raft;
 using RaftCluster.Tests.Node.Consensus.StockDefects.Scripted;
 using LogEntry = RaftCluster.Node.Consensus.Log.LogEntry;

@@ -1,7 +1,6 @@
 using System.Reflection;
 using DotNext.Net.Cluster.Consensus.Raft;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Elections;
 using RaftCluster.Node.Consensus.Raft;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Tests.Node.Consensus.StockDefects.Scripted;

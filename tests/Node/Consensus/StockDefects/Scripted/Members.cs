@@ -1,9 +1,9 @@
 using System.Net;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Elections;
-using RaftCluster.Node.Consensus.Members;
+using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Raft;
 using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.Node.Consensus.Voting;
 using RaftCluster.Tests.Node.Log.Simulation;
 
 namespace RaftCluster.Tests.Node.Consensus.StockDefects.Scripted;

@@ -1,6 +1,5 @@
 using DotNext.Net.Cluster.Consensus.Raft;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Forwarding;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Transport;
 

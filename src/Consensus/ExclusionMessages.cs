@@ -1,0 +1,14 @@
+namespace RaftCluster.Node.Consensus;
+
+/// <summary>Says why a node may take no part in its cluster, in the same words at its start and while it runs.</summary>
+internal static class ExclusionMessages
+{
+    /// <summary>The words for a node that can't apply what the cluster's log may hold.</summary>
+    public static string TooNew(string node, int cluster, int own) =>
+        $"the state version of the cluster is {cluster}, and this version of {node} applies entries up to {own}: "
+        + "start the version that it ran before, or a newer one (docs/upgrade.md)";
+
+    /// <summary>The words for a node that is no member by a committed configuration.</summary>
+    public static string RemovalOf(string node, ConfigurationAt committed) =>
+        $"{node} was removed from the cluster: by entry {committed.Index} the members are {committed.Configuration}";
+}

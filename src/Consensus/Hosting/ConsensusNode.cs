@@ -1,0 +1,140 @@
+using System.Threading.RateLimiting;
+using Microsoft.AspNetCore.Connections;
+using RaftCluster.Node.Consensus.Members;
+using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Consensus.Hosting;
+
+/// <summary>Agreement as the node uses it: the library's Raft over this project's log and transport, feeding a state machine.</summary>
+public sealed class ConsensusNode : IConsensus, IRowCopies, IAsyncDisposable
+{
+    private readonly ConsensusOptions _options;
+    private readonly ConsensusParts _parts;
+
+    private ConsensusNode(ConsensusOptions options, NodeStorage storage, Action<int, string> stop, ILoggerFactory loggers, TimeProvider time) =>
+        (_options, _parts) = (options, new ConsensusParts(options, storage, stop, loggers, time));
+
+    /// <summary>Makes a node of what is on its disk.</summary>
+    /// <param name="options">What agreement needs to know.</param>
+    /// <param name="storage">The node's rows, log, term and vote; the caller disposes them after the node.</param>
+    /// <param name="loggers">For the node's log lines.</param>
+    /// <param name="time">The clock; the system's when null.</param>
+    /// <param name="stop">Ends the process with an <see cref="ExitCode"/> and a line; <see cref="FailStop.Now"/> when null.</param>
+    public static ConsensusNode Open(
+        ConsensusOptions options, NodeStorage storage, ILoggerFactory loggers, TimeProvider? time = null, Action<int, string>? stop = null) =>
+        new(options, storage, stop ?? FailStop.Now, loggers, time ?? TimeProvider.System);
+
+    /// <inheritdoc/>
+    public TimeProvider Clock => _parts.Clock;
+
+    /// <inheritdoc/>
+    public ConsensusStatus Status => _parts.Report.Status;
+
+    /// <inheritdoc/>
+    public LeadershipInfo Leadership => _parts.Report.Leadership;
+
+    /// <inheritdoc/>
+    public ConsensusFigures Figures => _parts.Report.Figures;
+
+    /// <inheritdoc/>
+    public IReadOnlyList<MemberStatus> VotersWithoutRoom => _parts.Report.VotersWithoutRoom;
+
+    /// <inheritdoc/>
+    public long LedTerm => _parts.Known.LedTerm;
+
+    /// <inheritdoc cref="ConfigurationWatch.Removed"/>
+    public Task<string> Removed => _parts.Configurations.Removed;
+
+    /// <summary>The holders of the copies of leaderless tables.</summary>
+    internal ICopyHolders CopyHolders => _parts.Copies;
+
+    /// <inheritdoc cref="ConsensusParts.StartAsync"/>
+    public Task StartAsync(CancellationToken token = default) => _parts.StartAsync(token);
+
+    /// <inheritdoc cref="ConsensusParts.StopAsync"/>
+    public Task StopAsync(CancellationToken token = default) => _parts.StopAsync(token);
+
+    /// <summary>Serves one connection of another node to its end: the handler of the peer port.</summary>
+    public Task ServePeerAsync(ConnectionContext connection) => _parts.Server.ServeAsync(connection);
+
+    /// <inheritdoc/>
+    public ValueTask<Proposal> ProposeAsync(
+        ReadOnlyMemory<byte> transaction, Durability durability, CancellationToken cancellation, bool held = false) =>
+        _parts.Proposer.ProposeAsync(transaction, durability, cancellation, held);
+
+    /// <inheritdoc/>
+    public void ProposeHeld() => _parts.Proposer.ProposeWaiting();
+
+    /// <inheritdoc/>
+    public ValueTask WaitForAppliedAsync(long index, CancellationToken cancellation) => _parts.Progress.Applied.WaitAsync(index, cancellation);
+
+    /// <inheritdoc/>
+    public ValueTask WaitForRevisionAsync(long revision, CancellationToken cancellation) => _parts.Revisions.WaitAsync(revision, cancellation);
+
+    /// <inheritdoc/>
+    public ValueTask<Member> WaitForLeaderAsync(CancellationToken cancellation) => _parts.Known.Watch.WaitAsync(cancellation);
+
+    /// <inheritdoc/>
+    public ValueTask<long> WaitForLedTermAsync(long known, CancellationToken cancellation) =>
+        _parts.Known.Watch.WaitForTermAsync(() => LedTerm, known, _options.HeartbeatInterval, cancellation);
+
+    /// <inheritdoc/>
+    public void Fail(StorageException failed) => _parts.StopOverRows(StorageFaults.ExitCodeOf(failed.Fault), failed.Message);
+
+    /// <inheritdoc/>
+    public RateLimiter? CopyRate => _parts.SnapshotRate;
+
+    /// <inheritdoc/>
+    public async ValueTask<RowCopy> TakeCopyAsync(CancellationToken token)
+    {
+        var copy = await _parts.Shelf.TakeAsync(_parts.Progress.Applied.Reached, begun: null, token).ConfigureAwait(false);
+        return new RowCopy(
+            copy.Folder,
+            copy.Manifest.Position,
+            [.. copy.Manifest.Files.Select(file => (file.Name, file.Length))],
+            () => _parts.Shelf.Return(copy));
+    }
+
+    /// <inheritdoc/>
+    public ValueTask<Proposal?> AllowAsync(int version, CancellationToken cancellation) =>
+        _parts.Versions.AllowAsync(version, cancellation);
+
+    /// <inheritdoc/>
+    public ValueTask<Proposal[]?> ProposeToAsync(
+        Member leader, IReadOnlyList<ReadOnlyMemory<byte>> transactions, TimeSpan wait, CancellationToken cancellation) =>
+        _parts.Forwarder.ProposeAsync(leader, new ProposalBatch(transactions, wait), cancellation);
+
+    /// <inheritdoc/>
+    public ValueTask<ReadIndex?> ConfirmLeadershipAsync(CancellationToken cancellation) =>
+        _parts.ReadIndex.ConfirmLeadershipAsync(cancellation);
+
+    /// <inheritdoc/>
+    public ValueTask<MembershipAnswer> ChangeMembersAsync(MemberChange change, CancellationToken cancellation) =>
+        _parts.ChangeMembersAsync(change, cancellation);
+
+    /// <inheritdoc/>
+    public ValueTask WaitForChangeAsync(Member? known, TimeSpan limit, CancellationToken cancellation) =>
+        _parts.Known.Watch.WaitForChangeAsync(known, limit, cancellation);
+
+    /// <inheritdoc/>
+    public ValueTask<LeadershipResult> HandOverAsync(string? to, CancellationToken cancellation) =>
+        _parts.Changes.HandOverAsync(to, cancellation);
+
+    /// <inheritdoc/>
+    public ValueTask<LeadershipResult> FailOverAsync(CancellationToken cancellation) => _parts.Changes.FailOverAsync(cancellation);
+
+    /// <inheritdoc/>
+    public ValueTask<LeadershipResult> DrainAsync(bool drained, CancellationToken cancellation) =>
+        _parts.Changes.DrainAsync(drained, cancellation);
+
+    /// <inheritdoc/>
+    public ValueTask<bool> LeadsSoonAsync(CancellationToken cancellation) => _parts.Changes.LeadsSoonAsync(cancellation);
+
+    /// <inheritdoc/>
+    public ValueTask ResignAsync(CancellationToken cancellation) => _parts.Changes.ResignAsync(cancellation);
+
+    /// <inheritdoc/>
+    public ValueTask DisposeAsync() => _parts.DisposeAsync();
+}

@@ -1,0 +1,162 @@
+using RaftCluster.Node.Consensus.CatchUp;
+using RaftCluster.Node.Consensus.Configurations;
+using RaftCluster.Node.Consensus.Elections;
+using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Raft;
+using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.Node.Consensus.Voting;
+using RaftCluster.Node.Consensus.Writes;
+
+namespace RaftCluster.Node.Consensus.Hosting;
+
+/// <summary>Tells how this node and the others stand.</summary>
+internal sealed class StatusReport(
+    ConsensusOptions options,
+    IRaftLog log,
+    IVoteStore votes,
+    CommitProgress progress,
+    ConfigurationStore configurations,
+    PeerTable peers,
+    KnownLeader known,
+    Proposer proposer,
+    Candidacy candidacy,
+    LeaderContact contact,
+    StateComparison states,
+    SnapshotReceiver receiver,
+    Rebuild rebuild,
+    TimeProvider time)
+{
+    private string? _ledBy;
+    private LeadershipInfo? _leadership;
+
+    /// <inheritdoc cref="IClusterStatus.Status"/>
+    public ConsensusStatus Status
+    {
+        get
+        {
+            var term = votes.Term;
+            var leader = known.LeaderIn(term);
+            var leads = leader?.Id == options.Self.Id;
+            var configuration = configurations.Newest(log);
+            return new ConsensusStatus(
+                known.Self,
+                known.RoleUnder(leader),
+                leader,
+                term,
+                log.LastIndex,
+                progress.Committed,
+                progress.Applied.Reached,
+                [.. configuration.Configuration.Members.Select(member => StatusOf(member, leads, leader, term))])
+            {
+                Configuration = configuration.Index,
+                ConfigurationTerm = configuration.Term,
+                IsConfigurationCommitted = configuration.Index <= progress.Committed,
+                FirstIndex = log.FirstIndex,
+                RebuildReason = rebuild.Reason,
+                IsNew = rebuild.IsNew,
+                StateVersion = options.StateVersionOf(configuration.Configuration),
+                OwnStateVersion = options.StateVersion,
+                Failover = candidacy.Mode,
+                IsDrained = candidacy.IsDrained,
+            };
+        }
+    }
+
+    /// <inheritdoc cref="IClusterStatus.Leadership"/>
+    public LeadershipInfo Leadership
+    {
+        get
+        {
+            var term = votes.Term;
+            var leader = known.LeaderIn(term);
+            var (role, rebuilding) = (known.RoleUnder(leader), !rebuild.IsOver);
+            var kept = Volatile.Read(ref _leadership);
+            if (kept is null || kept.Role != role || !ReferenceEquals(kept.Leader, leader) || kept.Term != term
+                || kept.IsRebuilding != rebuilding)
+            {
+                kept = new LeadershipInfo(role, leader, term, rebuilding);
+                Volatile.Write(ref _leadership, kept);
+            }
+
+            return kept;
+        }
+    }
+
+    /// <inheritdoc cref="IProposer.VotersWithoutRoom"/>
+    public IReadOnlyList<MemberStatus> VotersWithoutRoom
+    {
+        get
+        {
+            var (voters, low) = (peers.Voters, 0);
+            foreach (var peer in voters)
+            {
+                low += peer.Room is { IsLow: true } ? 1 : 0;
+            }
+
+            return voters.Length - low > voters.Length / 2
+                ? []
+                : [.. Status.Members.Where(member => member is { Configured.IsVoter: true, Room.IsLow: true })];
+        }
+    }
+
+    /// <inheritdoc cref="IClusterStatus.Figures"/>
+    public ConsensusFigures Figures
+    {
+        get
+        {
+            var (waiting, bytes) = proposer.Waiting;
+            var state = states.Told;
+            var figures = new ConsensusFigures
+            {
+                SyncedIndex = log.SyncedIndex,
+                LogBytes = log.BytesFrom(log.FirstIndex),
+                ProposalsWaiting = waiting,
+                BytesWaiting = bytes,
+                StateCheckIndex = state.Index,
+                StateCheckHash = (long)(state.Hash.High >> 16),
+            };
+            var status = Status;
+            return status.Role != Role.Leader ? figures : figures with
+            {
+                Lags = [.. LagsOf(status)],
+                VotersInContact = status.Members.Count(member => member.Configured.IsVoter && member.LastContact <= options.ElectionTimeout),
+            };
+        }
+    }
+
+    /// <summary>Counts another leader than before; nobody in between is no leader.</summary>
+    public void CountLeader(string? leader)
+    {
+        if (leader is not null && Interlocked.Exchange(ref _ledBy, leader) is var before && before != leader)
+        {
+            options.Measures.LeaderChanges.Add();
+        }
+    }
+
+    private IEnumerable<FollowerLag> LagsOf(ConsensusStatus status)
+    {
+        var now = time.GetUtcNow();
+        return status.Members
+            .Where(member => member.Member.Id != options.Self.Id)
+            .Select(member => FollowerLags.Of(member.Member.Id, member.MatchIndex ?? 0, log, now));
+    }
+
+    private MemberStatus StatusOf(ConfiguredMember configured, bool leads, Member? leader, long term)
+    {
+        var member = configured.Member;
+        if (member.Id == options.Self.Id)
+        {
+            return new MemberStatus(configured, log.SyncedIndex, TimeSpan.Zero, receiver.Progress) { StateVersion = options.StateVersion };
+        }
+
+        var peer = peers.Find(member.Id);
+        var status = !leads ? new MemberStatus(configured, null, member == leader ? contact.Heard : null)
+            : peer is null ? new MemberStatus(configured, 0, null)
+            : new MemberStatus(configured, peer.MatchIndex(term), peer.LastContact, peer.Snapshots?.Progress) { Room = peer.Room };
+        return status with
+        {
+            StateVersion = peer?.Link is { StateVersion: > 0 and var said } ? said : null,
+            RoundTrips = peer?.RoundTrips,
+        };
+    }
+}

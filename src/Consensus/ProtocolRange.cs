@@ -1,0 +1,20 @@
+namespace RaftCluster.Node.Consensus;
+
+/// <summary>The protocols between nodes that one of them speaks.</summary>
+/// <param name="Lowest">The oldest.</param>
+/// <param name="Highest">The newest.</param>
+internal readonly record struct ProtocolRange(ushort Lowest, ushort Highest)
+{
+    /// <summary>The newest protocol that this code speaks.</summary>
+    public const ushort Newest = 7;
+
+    /// <summary>Those of this code: the version before spoke all but the last.</summary>
+    public static ProtocolRange Own { get; } = new(Newest - 3, Newest);
+
+    /// <summary>The newest protocol that both speak; null when there is none.</summary>
+    public ushort? With(ProtocolRange other) =>
+        Math.Min(Highest, other.Highest) is var common && common >= Math.Max(Lowest, other.Lowest) ? common : null;
+
+    /// <inheritdoc/>
+    public override string ToString() => Lowest == Highest ? $"protocol {Highest}" : $"protocols {Lowest} to {Highest}";
+}

@@ -1,0 +1,54 @@
+namespace RaftCluster.Node.Consensus.Raft;
+
+/// <summary>The leader as this node knows it. This node counts as the leader only once it has committed in its term.</summary>
+internal sealed class KnownLeader
+{
+    private readonly ConsensusOptions _options;
+    private readonly RaftNode _raft;
+    private readonly PersistentLog _persistent;
+    private readonly PeerTable _peers;
+
+    public KnownLeader(ConsensusOptions options, RaftNode raft, PersistentLog persistent, PeerTable peers)
+    {
+        (_options, _raft, _persistent, _peers) = (options, raft, persistent, peers);
+        Watch = new LeaderWatch(() => Leader);
+    }
+
+    /// <summary>Waits for changes.</summary>
+    public LeaderWatch Watch { get; }
+
+    /// <inheritdoc cref="IClusterStatus.LedTerm"/>
+    /// <remarks>A newer term's number may be here before this node has stepped down: the term it was elected in counts.</remarks>
+    public long LedTerm => _raft.LeadsWithCommit ? _persistent.LeaderTerm : 0;
+
+    public Member? Leader => _raft.Leader switch
+    {
+        { IsRemote: false } => _raft.LeadsWithCommit ? Self : null,
+        { } other => other.Member,
+        null => null,
+    };
+
+    /// <summary>This node as the members have it; as it was started, when it is none.</summary>
+    public Member Self => _peers.Local?.Member ?? _options.Self;
+
+    /// <summary>
+    /// The leader, to be named beside a term that was read before: this node may know a newer term's number before it has stepped
+    /// down, and would seem to be a second leader of that term.
+    /// </summary>
+    public Member? LeaderIn(long term) => Leader is { } leader && (leader.Id != _options.Self.Id || _persistent.LeaderTerm == term) ? leader : null;
+
+    public Role RoleUnder(Member? leader) =>
+        leader?.Id == _options.Self.Id ? Role.Leader
+        : !_peers.LocalVotes ? Role.Learner
+        : leader is null && _persistent.VotedForSelf ? Role.Candidate
+        : Role.Follower;
+
+    /// <summary>Waits while this node is elected and has committed nothing in its term yet.</summary>
+    public async ValueTask WaitWhileElectedAsync(CancellationToken cancellation)
+    {
+        while (Leader is null && _raft.IsLeading)
+        {
+            await Watch.WaitForChangeAsync(null, _options.HeartbeatInterval, cancellation).ConfigureAwait(false);
+        }
+    }
+}

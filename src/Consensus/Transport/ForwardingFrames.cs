@@ -1,0 +1,219 @@
+using System.Buffers.Binary;
+using System.IO.Hashing;
+using System.Text;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Consensus.Transport;
+
+/// <summary>The frames by which a follower has the leader propose; docs/formats/peer.md lists their bodies.</summary>
+internal static class ForwardingFrames
+{
+    private const int BatchHeadLength = 8 + 4;
+
+    private enum Answer : byte
+    {
+        Done = 1,
+        Replayed = 2,
+        KeyReused = 3,
+        NotLeader = 4,
+        Overloaded = 5,
+        TooNew = 6,
+        Unknown = 7,
+    }
+
+    /// <summary>The length of the frame for some batches.</summary>
+    public static int ProposeLength(IReadOnlyList<ProposalBatch> batches)
+    {
+        var length = Frame.HeadLength + 8 + 4;
+        foreach (var batch in batches)
+        {
+            length += BatchHeadLength;
+            foreach (var transaction in batch.Transactions)
+            {
+                length += 4 + transaction.Length;
+            }
+        }
+
+        return length;
+    }
+
+    /// <summary>Writes the frame for some batches.</summary>
+    public static void WritePropose(Span<byte> frame, IReadOnlyList<ProposalBatch> batches)
+    {
+        Frame.WriteHead(frame, FrameKind.Propose, frame.Length - Frame.HeadLength);
+        var body = frame[Frame.HeadLength..];
+        BinaryPrimitives.WriteInt32LittleEndian(body[8..], batches.Count);
+        var rest = body[12..];
+        foreach (var batch in batches)
+        {
+            BinaryPrimitives.WriteInt64LittleEndian(rest, (long)batch.Wait.TotalMilliseconds);
+            BinaryPrimitives.WriteInt32LittleEndian(rest[8..], batch.Transactions.Count);
+            rest = rest[BatchHeadLength..];
+            foreach (var transaction in batch.Transactions)
+            {
+                BinaryPrimitives.WriteInt32LittleEndian(rest, transaction.Length);
+                transaction.Span.CopyTo(rest[4..]);
+                rest = rest[(4 + transaction.Length)..];
+            }
+        }
+
+        BinaryPrimitives.WriteUInt64LittleEndian(body, XxHash3.HashToUInt64(body[8..]));
+    }
+
+    /// <summary>Reads batches; their transactions are slices of <paramref name="body"/>, which they keep alive.</summary>
+    /// <exception cref="InvalidDataException">They were changed on their way, or are none.</exception>
+    public static ProposalBatch[] ReadPropose(ReadOnlyMemory<byte> body)
+    {
+        var reader = new FrameReader(body.Span);
+        if (reader.UInt64() != XxHash3.HashToUInt64(body.Span[8..]))
+        {
+            // Each node would apply it, and each would stop over it.
+            throw new InvalidDataException("proposals were changed on their way");
+        }
+
+        var batches = new ProposalBatch[reader.Count(BatchHeadLength)];
+        for (var at = 0; at < batches.Length; at++)
+        {
+            var wait = TimeSpan.FromMilliseconds(reader.Int64());
+            var transactions = new ReadOnlyMemory<byte>[reader.Count(sizeof(int))];
+            for (var i = 0; i < transactions.Length; i++)
+            {
+                var length = reader.Length();
+                transactions[i] = body.Slice(reader.Position, length);
+                reader.Skip(length);
+            }
+
+            batches[at] = new ProposalBatch(transactions, wait);
+        }
+
+        return batches;
+    }
+
+    /// <summary>The frame that answers some batches.</summary>
+    /// <param name="answers">For each batch what became of its transactions; null when it was not taken.</param>
+    public static byte[] ProposeReply(IReadOnlyList<Proposal[]?> answers)
+    {
+        using var frame = new MemoryStream(256);
+        using var writer = new BinaryWriter(frame, Encoding.UTF8);
+        frame.Position = Frame.HeadLength;
+        foreach (var batch in answers)
+        {
+            writer.Write(batch?.Length ?? 0);
+            foreach (var answer in batch ?? [])
+            {
+                Write(writer, answer);
+            }
+        }
+
+        var whole = frame.ToArray();
+        Frame.WriteHead(whole, FrameKind.ProposeReply, whole.Length - Frame.HeadLength);
+        return whole;
+    }
+
+    /// <summary>Reads the answers to <paramref name="batches"/>.</summary>
+    public static Proposal[]?[] ReadProposeReply(ReadOnlyMemory<byte> body, IReadOnlyList<ProposalBatch> batches)
+    {
+        var reader = new FrameReader(body.Span);
+        var answers = new Proposal[]?[batches.Count];
+        for (var at = 0; at < answers.Length; at++)
+        {
+            var count = reader.Count(1);
+            if (count == 0)
+            {
+                continue;
+            }
+
+            if (count != batches[at].Transactions.Count)
+            {
+                throw new InvalidDataException($"{count} answers to {batches[at].Transactions.Count} proposals");
+            }
+
+            var batch = new Proposal[count];
+            for (var i = 0; i < count; i++)
+            {
+                batch[i] = Read(ref reader);
+            }
+
+            answers[at] = batch;
+        }
+
+        return answers;
+    }
+
+    private static void Write(BinaryWriter writer, Proposal answer)
+    {
+        switch (answer)
+        {
+            case Proposal.Done { Outcome: Outcome.Replayed replayed } done:
+                WriteDone(writer, Answer.Replayed, done);
+                writer.Write(replayed.Revision);
+                WriteBytes(writer, OutcomeCodec.Encode(replayed.First));
+                break;
+            case Proposal.Done { Outcome: Outcome.KeyReused reused } done:
+                WriteDone(writer, Answer.KeyReused, done);
+                writer.Write(reused.Revision);
+                break;
+            case Proposal.Done done:
+                WriteDone(writer, Answer.Done, done);
+                WriteBytes(writer, OutcomeCodec.Encode(done.Outcome));
+                break;
+            case Proposal.NotLeader:
+                writer.Write((byte)Answer.NotLeader);
+                break;
+            case Proposal.Overloaded:
+                writer.Write((byte)Answer.Overloaded);
+                break;
+            case Proposal.TooNew tooNew:
+                writer.Write((byte)Answer.TooNew);
+                writer.Write(tooNew.Needed);
+                writer.Write(tooNew.Current);
+                break;
+            case Proposal.Unknown unknown:
+                writer.Write((byte)Answer.Unknown);
+                WriteBytes(writer, Encoding.UTF8.GetBytes(unknown.Why));
+                break;
+            default:
+                throw new InvariantException($"no frame for {answer}");
+        }
+    }
+
+    private static void WriteDone(BinaryWriter writer, Answer answer, Proposal.Done done)
+    {
+        writer.Write((byte)answer);
+        writer.Write(done.Index);
+        writer.Write(done.Term);
+    }
+
+    private static void WriteBytes(BinaryWriter writer, byte[] bytes)
+    {
+        writer.Write(bytes.Length);
+        writer.Write(bytes);
+    }
+
+    private static Proposal Read(ref FrameReader reader)
+    {
+        var answer = (Answer)reader.Byte();
+        if (answer is Answer.Done or Answer.Replayed or Answer.KeyReused)
+        {
+            var (index, term) = (reader.Int64(), reader.Int64());
+            return new Proposal.Done(
+                answer switch
+                {
+                    Answer.Replayed => new Outcome.Replayed(reader.Int64(), OutcomeCodec.Decode(reader.Bytes(reader.Length()))),
+                    Answer.KeyReused => new Outcome.KeyReused(reader.Int64()),
+                    _ => OutcomeCodec.Decode(reader.Bytes(reader.Length())),
+                },
+                index,
+                term);
+        }
+
+        return answer switch
+        {
+            Answer.NotLeader => new Proposal.NotLeader(),
+            Answer.Overloaded => new Proposal.Overloaded(),
+            Answer.TooNew => new Proposal.TooNew((int)reader.UInt32(), (int)reader.UInt32()),
+            Answer.Unknown => new Proposal.Unknown(Encoding.UTF8.GetString(reader.Bytes(reader.Length()))),
+            _ => throw new InvalidDataException($"there is no answer {(byte)answer} to a proposal"),
+        };
+    }
+}
