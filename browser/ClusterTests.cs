@@ -6,7 +6,7 @@ namespace RaftCluster.Browser;
 public sealed partial class ClusterTests
 {
     [Fact]
-    public async Task The_cluster_is_drawn_with_its_leader_terms_entries_and_lags_and_its_figures_move()
+    public async Task Cluster_is_drawn_with_leader_terms_entries_and_lags_that_move()
     {
         await using var stage = await Stage.OpenAsync();
         await stage.ShowAsync(stage.Follower);
@@ -33,7 +33,7 @@ public sealed partial class ClusterTests
     }
 
     [Fact]
-    public async Task A_dead_node_is_drawn_as_unreachable_and_then_the_quorum_is_at_risk_and_lost_and_rows_are_shown_as_maybe_old()
+    public async Task Dead_nodes_show_as_unreachable_with_quorum_warnings_and_stale_rows()
     {
         await using var stage = await Stage.OpenAsync();
         await stage.PutAsync("greeting", "hello");

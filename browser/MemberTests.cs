@@ -4,7 +4,7 @@ namespace RaftCluster.Browser;
 public sealed class MemberTests
 {
     [Fact]
-    public async Task The_leadership_is_handed_over_after_a_question_that_says_what_will_happen()
+    public async Task Leadership_is_handed_over_after_a_question_that_explains_it()
     {
         await using var stage = await Stage.OpenAsync();
         await stage.ShowAsync(stage.Follower, "members");
@@ -40,7 +40,7 @@ public sealed class MemberTests
     }
 
     [Fact]
-    public async Task A_member_is_added_and_removed_and_what_the_leader_refuses_is_shown_as_it_says_it()
+    public async Task Member_is_added_and_removed_and_the_leaders_refusal_is_shown()
     {
         await using var stage = await Stage.OpenAsync();
         await stage.ShowAsync(stage.Follower, "members");
@@ -66,7 +66,7 @@ public sealed class MemberTests
     }
 
     [Fact]
-    public async Task A_backup_that_is_downloaded_verifies_and_a_refusal_is_shown_instead_of_a_broken_file()
+    public async Task Downloaded_backup_verifies_and_a_refused_one_shows_the_reason()
     {
         await using var stage = await Stage.OpenAsync();
         var last = await stage.PutAsync("a", "b");

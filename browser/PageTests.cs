@@ -10,7 +10,7 @@ public sealed class PageTests
     private static readonly string[] _views = ["overview", "rows/kv", "rows/users", "row/users/ada", "row/kv/long", "new/kv", "changes?from=0", "members", "backups"];
 
     [Fact]
-    public async Task Everything_can_be_reached_and_done_with_the_keyboard_and_the_focus_is_seen()
+    public async Task Keyboard_reaches_and_does_everything_with_a_visible_focus()
     {
         await using var stage = await Stage.OpenAsync();
         await stage.ShowAsync(stage.Follower);
@@ -45,7 +45,7 @@ public sealed class PageTests
     }
 
     [Fact]
-    public async Task It_is_dark_or_light_as_the_system_says_or_as_the_switch_does_and_remembers_that()
+    public async Task Theme_follows_the_system_or_the_switch_and_is_remembered()
     {
         await using var stage = await Stage.OpenAsync(nodes: 1, new() { ColorScheme = ColorScheme.Dark });
         await stage.ShowAsync(stage.Leader);
@@ -131,7 +131,7 @@ public sealed class PageTests
     }
 
     [Fact]
-    public async Task The_browser_lets_no_text_become_markup_and_no_script_from_elsewhere_run()
+    public async Task Browser_lets_no_text_become_markup_and_runs_no_foreign_script()
     {
         await using var stage = await Stage.OpenAsync(nodes: 1);
         stage.Expected.AddRange(["Trusted", "Content Security Policy"]);

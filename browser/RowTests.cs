@@ -6,7 +6,7 @@ namespace RaftCluster.Browser;
 public sealed class RowTests
 {
     [Fact]
-    public async Task A_row_that_is_created_and_deleted_here_is_seen_in_the_feed_of_another_node()
+    public async Task Row_created_and_deleted_here_shows_in_the_feed_of_another_node()
     {
         await using var stage = await Stage.OpenAsync();
         await stage.ShowAsync(stage.Leader, "changes");
@@ -33,7 +33,7 @@ public sealed class RowTests
     }
 
     [Fact]
-    public async Task A_feed_that_was_paused_goes_on_where_it_stood_and_shows_only_what_is_wanted()
+    public async Task Paused_feed_resumes_where_it_stood_and_shows_only_what_is_wanted()
     {
         await using var stage = await Stage.OpenAsync(nodes: 1);
         await stage.PutAsync("a/1", "before");
@@ -75,7 +75,7 @@ public sealed class RowTests
     }
 
     [Fact]
-    public async Task A_row_that_somebody_changed_meanwhile_is_not_overwritten_unless_that_is_said()
+    public async Task Row_changed_meanwhile_is_overwritten_only_on_request()
     {
         await using var stage = await Stage.OpenAsync();
         await stage.PutAsync("greeting", "hello");
@@ -100,7 +100,7 @@ public sealed class RowTests
     }
 
     [Fact]
-    public async Task A_write_whose_fate_is_unknown_is_said_to_be_so_and_done_once_however_often_it_is_asked_for()
+    public async Task Unknown_write_is_shown_as_such_and_done_once_however_often_repeated()
     {
         await using var stage = await Stage.OpenAsync();
         await stage.PutAsync("visits", "1");
@@ -139,7 +139,7 @@ public sealed class RowTests
     }
 
     [Fact]
-    public async Task Rows_of_a_table_keep_the_digits_of_their_numbers_and_the_table_says_what_it_does_not_take()
+    public async Task Table_rows_keep_their_digits_and_the_table_explains_its_refusals()
     {
         const string row = """{"name":"Ada","id":12345678901234567890.10}""";
         await using var stage = await Stage.OpenAsync(nodes: 1);

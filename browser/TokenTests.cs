@@ -32,7 +32,7 @@ public sealed class TokenTests : IDisposable
     }
 
     [Fact]
-    public async Task It_asks_once_again_when_the_token_is_wrong_and_keeps_a_good_one_for_its_tab()
+    public async Task Wrong_token_is_asked_for_again_and_a_good_one_is_kept_for_the_tab()
     {
         await ReadyAsync();
         await using var stage = await Stage.BrowserAsync(new() { ViewportSize = new() { Width = 1280, Height = 900 } });

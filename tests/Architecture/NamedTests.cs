@@ -3,7 +3,7 @@ using System.Text.RegularExpressions;
 
 namespace RaftCluster.Tests.Architecture;
 
-/// <summary>A page that says a promise is confirmed by a test names one that is there.</summary>
+/// <summary>Tests have short names, and pages name only tests that exist.</summary>
 public sealed partial class NamedTests
 {
     [Fact]
@@ -20,6 +20,16 @@ public sealed partial class NamedTests
         Assert.Contains(named, test => test.Item1 == "guarantees.md");
         Assert.All(named, test => Assert.Contains(test.Value, tests));
     }
+
+    [Fact]
+    public void Test_name_has_at_most_70_characters() => Assert.Empty(
+        from source in Repository.Sources("tests").Concat(Repository.Sources("browser"))
+        from method in PublicMethod().Matches(source.Text)
+        where method.Groups["name"].Length > 70
+        select $"{source.Path}: {method.Groups["name"]}");
+
+    [GeneratedRegex(@"public (?:async )?(?:void|Task|ValueTask)\s+(?<name>\w+)\(")]
+    private static partial Regex PublicMethod();
 
     [GeneratedRegex(@"`(?<name>\w+Tests\.\w+)`")]
     private static partial Regex Name();

@@ -25,7 +25,7 @@ public sealed class FiguresTests
     }
 
     [Fact]
-    public void A_crash_alone_is_told_from_one_among_other_faults_and_from_one_without_a_majority()
+    public void Lone_crash_is_told_from_one_among_faults_or_without_a_majority()
     {
         var figures = Of(
             Ops.Write("a", "1", 900_000, 1_000_000, revision: 1),
@@ -50,7 +50,7 @@ public sealed class FiguresTests
     [InlineData(10_500_000, "delay", "n2", 1)]
     [InlineData(10_500_000, "pause-follower", "n2", 0)]
     [InlineData(10_500_000, "snapshot", "n2", 0)]
-    public void A_crash_that_leaves_no_majority_with_what_another_fault_took_is_not_measured(int begin, string other, string node, int crashes)
+    public void Crash_that_takes_the_majority_with_another_fault_is_not_measured(int begin, string other, string node, int crashes)
     {
         var figures = Of(
             Ops.Write("a", "1", 9_000_000, 10_400_000, revision: 1),

@@ -7,7 +7,7 @@ public sealed class PowerPlanTests
     [Theory]
     [InlineData(3, 2)]
     [InlineData(5, 3)]
-    public void After_all_lost_their_power_a_majority_comes_back_first_and_it_is_not_always_the_same(int nodes, int majority)
+    public void Varying_majority_returns_first_after_all_lost_their_power(int nodes, int majority)
     {
         var plans = Enumerable.Range(1, 50).Select(seed => PowerPlan.Of(Options(Victims.All, nodes), 1, new Random(seed))).ToList();
 
@@ -40,7 +40,7 @@ public sealed class PowerPlanTests
     }
 
     [Fact]
-    public void In_every_second_run_a_node_is_sent_a_snapshot_and_the_power_goes_at_any_part_of_it()
+    public void Every_second_run_loses_power_at_some_part_of_a_snapshot_transfer()
     {
         var plans = Enumerable.Range(1, 50).Select(run => PowerPlan.Of(Options(Victims.One, 3), run, new Random(run))).ToList();
 

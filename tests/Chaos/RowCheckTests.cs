@@ -23,7 +23,7 @@ public sealed class RowCheckTests
     [InlineData("2", 3, 2)]
     [InlineData("2", 3, 3)]
     [InlineData("u", 4, 3)]
-    public void An_overwritten_row_has_its_last_acknowledged_value_or_a_later_unknown_one(string value, long revision, long version) =>
+    public void Overwritten_row_has_the_last_acknowledged_or_a_later_unknown_value(string value, long revision, long version) =>
         Assert.Empty(RowCheck.Judge(_overwritten, Rows(4, ("shared", value, revision, version))));
 
     [Theory]

@@ -121,7 +121,7 @@ public sealed class DoctorTests
     }
 
     [Fact]
-    public async Task A_node_of_an_older_version_is_looked_at_as_far_as_it_goes_and_none_at_all_is_critical()
+    public async Task Older_node_is_examined_in_part_and_no_node_at_all_is_critical()
     {
         await using var node = await FakeNode.StartAsync();
         _ = node.On("GET", "/v1/cluster", 200, View("n1", node.Url, disk: false));

@@ -9,7 +9,7 @@ public sealed class HelpTests
     public static TheoryData<string> Commands => [.. Walk(Root(), "").Select(command => command.Path)];
 
     [Theory, MemberData(nameof(Commands))]
-    public async Task A_command_describes_itself_its_arguments_and_options_and_has_examples_and_exit_codes(string path)
+    public async Task Command_help_has_arguments_options_examples_and_exit_codes(string path)
     {
         var command = Walk(Root(), "").Single(command => command.Path == path).Command;
         Assert.False(string.IsNullOrWhiteSpace(command.Description), $"'{path}' has no description");

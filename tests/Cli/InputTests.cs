@@ -15,7 +15,7 @@ public sealed class InputTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _node.DisposeAsync();
 
     [Fact]
-    public async Task A_token_from_a_shell_is_shown_without_its_line_end_and_quotes_of_a_word_processor_are_refused()
+    public async Task Token_is_shown_without_its_line_end_and_curly_quotes_are_refused()
     {
         _ = _node.On("PUT", "/v1/kv/a", 201, """{"revision":7,"version":1}""");
         var wrong = new Prompt { Endpoints = _node.Url, Token = "“abc”" };
@@ -59,7 +59,7 @@ public sealed class InputTests : IAsyncLifetime
     [InlineData("http://h:1/ui#/rows", "", "write http://h:1.")]
     [InlineData("http://proxy/raft", null, null)]
     [InlineData("http://proxy/v1/raft", null, null)]
-    public void An_endpoint_with_a_path_of_the_API_is_refused_and_the_rows_that_it_wrote_are_found(string endpoint, string? kind, string? said)
+    public void Endpoint_with_an_API_path_is_refused_and_its_earlier_rows_are_found(string endpoint, string? kind, string? said)
     {
         var fault = EndpointPath.FaultOf(new Uri(endpoint));
 

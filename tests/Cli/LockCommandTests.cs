@@ -39,7 +39,7 @@ public sealed class LockCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Without_a_name_the_first_word_of_the_command_is_taken_for_it_and_that_is_said()
+    public async Task Lock_without_a_name_takes_the_commands_first_word_and_says_so()
     {
         var prompt = Frozen();
 

@@ -222,7 +222,7 @@ public sealed class RowCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_transaction_goes_out_as_it_is_and_3_says_that_its_conditions_did_not_hold()
+    public async Task Transaction_goes_out_unchanged_and_exits_3_when_conditions_fail()
     {
         const string txn = """{"then":[{"op":"put","key":"a","value":"1"}]}""";
         _ = _node.Respond("POST", "/v1/txn", asked => (200, Encoding.UTF8.GetString(asked.Body).Contains("\"if\"", StringComparison.Ordinal)
@@ -281,7 +281,7 @@ public sealed class RowCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_unknown_write_is_sent_again_under_its_key_and_says_that_it_was_done_before()
+    public async Task Unknown_write_is_resent_under_its_key_and_reported_as_a_replay()
     {
         var times = 0;
         _ = _node.Respond("PUT", "/v1/kv/a?lease=17", _ => times++ == 0

@@ -6,7 +6,7 @@ namespace RaftCluster.Tests.Cli;
 public sealed class StatusTests
 {
     [Fact]
-    public async Task The_members_that_only_a_node_knows_are_shown_too_and_one_that_is_away_is_named()
+    public async Task Status_shows_members_that_only_a_node_knows_and_names_absent_ones()
     {
         await using var one = await FakeNode.StartAsync();
         await using var two = await FakeNode.StartAsync();

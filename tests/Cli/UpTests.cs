@@ -73,7 +73,7 @@ public sealed class UpTests : IDisposable
     }
 
     [Fact]
-    public async Task A_node_that_refuses_its_folder_is_told_in_its_own_words_and_no_other_node_is_left_running()
+    public async Task Node_that_refuses_its_folder_is_quoted_and_the_others_are_stopped()
     {
         var ports = FreePorts.FindRow(6);
         RaftCluster.Cli.Up.ClusterLayout.Open(new(_folder, 3, ports, ports + 3)).Save();

@@ -56,7 +56,7 @@ public sealed class AccessTests : IDisposable
     }
 
     [Fact]
-    public void A_server_is_known_by_the_addresses_that_its_certificate_names_and_not_by_its_common_name()
+    public void Server_is_known_by_its_certificates_addresses_not_its_common_name()
     {
         using var authority = Certificate("CN=cluster", null, null);
         using var named = Certificate("CN=n1", authority, names => { names.AddIpAddress(IPAddress.Loopback); names.AddDnsName("n1.example"); });

@@ -98,7 +98,7 @@ public sealed class FeedTests : IDisposable
     }
 
     [Fact]
-    public async Task Rows_begin_anew_when_they_were_cut_off_and_are_not_sent_again_once_they_are_whole()
+    public async Task Rows_begin_anew_when_cut_off_and_are_not_resent_once_whole()
     {
         _script
             .Answer(200, Rows(10, "a"))

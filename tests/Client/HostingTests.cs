@@ -81,7 +81,7 @@ public sealed class HostingTests
     }
 
     [Fact]
-    public async Task Healthy_is_a_majority_that_answers_degraded_a_node_alone_and_nobody_is_what_the_caller_says()
+    public async Task Health_is_good_with_a_majority_degraded_alone_and_else_as_configured()
     {
         var node = await FakeNode.StartAsync();
         await using var provider = Checked(node.Url);
@@ -103,7 +103,7 @@ public sealed class HostingTests
     }
 
     [Fact]
-    public async Task A_health_check_asks_both_questions_at_once_and_answers_within_a_probes_second()
+    public async Task Health_check_asks_both_questions_at_once_within_a_probes_second()
     {
         using var script = new Script();
         var time = new VirtualTime();
@@ -142,7 +142,7 @@ public sealed class HostingTests
     }
 
     [Fact]
-    public void A_bare_number_that_dotnet_reads_as_days_is_told_with_the_seconds_that_were_meant()
+    public void Bare_number_read_as_days_is_reported_with_the_seconds_meant()
     {
         var settings = new RaftClusterSettings { Patience = TimeSpan.Parse("30", System.Globalization.CultureInfo.InvariantCulture) };
         settings.Endpoints.Add("http://n1:8001");

@@ -18,7 +18,7 @@ public sealed class IdempotencyTests : IDisposable
     public void Dispose() => _script.Dispose();
 
     [Fact]
-    public async Task A_write_whose_connection_died_is_sent_again_elsewhere_with_its_key_and_says_that_it_was_a_replay()
+    public async Task Write_on_a_dead_connection_is_resent_elsewhere_as_a_keyed_replay()
     {
         using var client = _script.Break().Json(201, """{"revision":7,"version":1}""", _replayed).Client(_time);
 
@@ -56,7 +56,7 @@ public sealed class IdempotencyTests : IDisposable
     }
 
     [Fact]
-    public async Task When_the_patience_is_over_it_is_unknown_for_what_may_have_been_applied_before_may_still_be()
+    public async Task Write_that_may_be_applied_is_unknown_when_the_patience_ends()
     {
         _ = _script.Break().Afterwards(_ => throw new HttpRequestException(HttpRequestError.ConnectionError, "Connection refused"));
         using var client = _script.Client(_time);
@@ -70,7 +70,7 @@ public sealed class IdempotencyTests : IDisposable
     }
 
     [Fact]
-    public async Task A_refusal_that_says_nothing_of_the_key_leaves_an_earlier_attempt_unknown()
+    public async Task Refusal_that_ignores_the_key_leaves_an_earlier_attempt_unknown()
     {
         using var client = _script.Break().Problem(413, "too-large", "not-applied", retryable: false).Client(_time);
 
@@ -103,7 +103,7 @@ public sealed class IdempotencyTests : IDisposable
     }
 
     [Fact]
-    public async Task An_absent_row_is_what_became_of_the_key_but_an_absent_table_may_be_so_since()
+    public async Task Absent_row_settles_a_repeated_write_but_an_absent_table_does_not()
     {
         using var client = _script
             .Break().Problem(404, "absent", "not-applied", retryable: false)
@@ -135,7 +135,7 @@ public sealed class IdempotencyTests : IDisposable
     }
 
     [Fact]
-    public async Task Each_write_has_a_key_of_its_own_or_the_given_one_or_none_and_reads_have_none()
+    public async Task Write_has_its_own_key_the_given_one_or_none_and_a_read_has_none()
     {
         using var client = _script.Afterwards(_ => Task.FromResult(
             Script.Response(200, """{"revision":7,"version":1,"deleted":true,"succeeded":true}""", "application/json", [("ETag", "\"7\""), ("Raft-Version", "1")])))

@@ -14,7 +14,7 @@ public sealed class LeaderTests : IDisposable
     public void Dispose() => _script.Dispose();
 
     [Fact]
-    public async Task Writes_and_linearizable_reads_go_to_the_leader_once_it_is_known_and_other_reads_stay()
+    public async Task Only_writes_and_linearizable_reads_go_to_the_known_leader()
     {
         using var client = _script
             .Json(200, """{"node":"n1","role":"follower","leader":{"id":"n2","url":"http://n2:8002"},"members":[]}""")

@@ -52,7 +52,7 @@ public sealed class LeaseTests : IDisposable
     }
 
     [Fact]
-    public async Task A_held_lease_gets_a_sign_of_life_at_each_third_of_its_time_and_is_revoked_at_the_end()
+    public async Task Held_lease_is_renewed_each_third_of_its_time_and_finally_revoked()
     {
         using var client = _script
             .Json(201, """{"id":17,"ttl":"9s","revision":17}""")

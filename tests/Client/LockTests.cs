@@ -58,7 +58,7 @@ public sealed class LockTests : IDisposable
     }
 
     [Fact]
-    public async Task A_wait_that_a_node_ends_early_goes_on_by_the_same_owner_for_what_is_left()
+    public async Task Wait_ended_early_by_a_node_goes_on_with_its_owner_and_time_left()
     {
         using var client = _script
             .Then(_ =>
@@ -86,7 +86,7 @@ public sealed class LockTests : IDisposable
     }
 
     [Fact]
-    public async Task A_connection_that_dies_while_waiting_is_followed_by_another_for_what_is_left()
+    public async Task Wait_on_a_dead_connection_goes_on_over_another_for_the_time_left()
     {
         using var client = _script
             .Then(_ =>
@@ -106,7 +106,7 @@ public sealed class LockTests : IDisposable
     }
 
     [Fact]
-    public async Task A_grant_after_a_long_wait_is_confirmed_and_counts_from_the_confirmation()
+    public async Task Grant_after_a_long_wait_counts_from_its_confirmation()
     {
         using var client = _script
             .Then(_ =>

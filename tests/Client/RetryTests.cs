@@ -73,7 +73,7 @@ public sealed class RetryTests : IDisposable
     }
 
     [Fact]
-    public async Task A_write_without_a_key_whose_connection_died_is_unknown_and_never_sent_again()
+    public async Task Keyless_write_on_a_dead_connection_is_unknown_and_never_resent()
     {
         using var client = _script.Break().Client(_time);
 
@@ -135,7 +135,7 @@ public sealed class RetryTests : IDisposable
     }
 
     [Fact]
-    public async Task When_nobody_can_be_reached_giving_up_names_them_all_within_the_patience()
+    public async Task Client_that_reaches_no_node_names_them_all_within_the_patience()
     {
         for (var i = 0; i < 1_000; i++)
         {

@@ -13,7 +13,7 @@ public sealed class SocketTests
     [Theory]
     [InlineData("DELETE")]
     [InlineData("PUT")]
-    public async Task A_write_without_a_key_on_a_kept_connection_that_dies_reaches_the_node_once(string method)
+    public async Task Keyless_write_on_a_kept_connection_that_dies_arrives_once(string method)
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();

@@ -74,7 +74,7 @@ public sealed partial class TableTests : IDisposable
     }
 
     [Fact]
-    public async Task An_older_instance_of_a_service_that_starts_again_leaves_the_newer_ones_columns_and_values()
+    public async Task Restarted_older_service_keeps_the_newer_ones_columns_and_values()
     {
         await using var node = await TestNode.LeaderAsync();
         using var client = new RaftClusterClient(node.Self.Url);
@@ -185,7 +185,7 @@ public sealed partial class TableTests : IDisposable
     }
 
     [Fact]
-    public async Task A_list_filters_on_the_node_pages_at_one_revision_and_keeps_the_json_as_it_is()
+    public async Task List_filters_on_the_node_pages_at_one_revision_and_keeps_the_json()
     {
         using var client = _script
             .Json(200, """{"revision":9,"items":[{"key":"1","value":{"name":"Ada","logins":1.50},"revision":3,"created":2,"version":2,"lease":17}],"next":"t"}""")

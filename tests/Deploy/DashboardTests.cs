@@ -48,7 +48,7 @@ public sealed class DashboardTests
     }
 
     [Fact]
-    public void Every_metric_is_in_a_dashboard_or_an_alert_or_for_those_who_know_what_they_ask()
+    public void Every_metric_is_in_a_dashboard_or_an_alert_or_listed_as_exempt()
     {
         string[] seldom = ["raftcluster_backup_last_revision", "raftcluster_is_voter"];
         var alerts = File.ReadAllText(Path.Combine(Repository.Root, "deploy/prometheus/rules/alerts.yml"));

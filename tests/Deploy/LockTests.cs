@@ -11,7 +11,7 @@ public sealed class LockTests
             .Select(file => Path.GetRelativePath(Repository.Root, file).Replace('\\', '/')).Order(StringComparer.Ordinal)];
 
     [Theory, MemberData(nameof(Locks))]
-    public void A_platforms_lock_file_has_every_package_in_the_version_of_the_ordinary_one(string platform)
+    public void Platform_lock_file_has_the_package_versions_of_the_ordinary_one(string platform)
     {
         var project = Path.GetFileNameWithoutExtension(platform)["RaftCluster.".Length..];
         var there = Packages(platform);

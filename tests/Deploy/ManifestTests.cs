@@ -30,7 +30,7 @@ public sealed partial class ManifestTests
     [Theory]
     [InlineData("raftcluster-0")]
     [InlineData("raftcluster-2")]
-    public void A_pods_environment_makes_a_node_of_a_new_cluster_that_others_know_by_its_name(string pod)
+    public void Pod_environment_makes_a_named_node_of_a_new_cluster(string pod)
     {
         var options = Assert.IsType<OptionsRead.Sound>(OptionReader.Read([], Environment(pod))).Options;
 
@@ -80,7 +80,7 @@ public sealed partial class ManifestTests
     }
 
     [Fact]
-    public void Probes_ask_for_what_the_node_answers_and_a_node_that_is_not_ready_is_not_restarted()
+    public void Probes_use_real_routes_and_do_not_restart_an_unready_node()
     {
         var described = RaftCluster.Node.Http.Routes.All.Select(route => route.Path).ToList();
         foreach (var (probe, path) in (ReadOnlySpan<(string, string)>)[("startupProbe", "/livez"), ("livenessProbe", "/livez"), ("readinessProbe", "/readyz")])

@@ -27,7 +27,7 @@ public sealed partial class ServiceTests
     }
 
     [Fact]
-    public void A_node_takes_its_settings_as_they_are_and_with_those_that_are_commented_out()
+    public void Node_takes_the_settings_with_and_without_the_commented_ones()
     {
         var unit = Environment().Matches(Unit).Select(match => match.Groups[1].Value);
         var plain = Read([.. unit, .. Settings.Where(line => line[0] != '#')]);

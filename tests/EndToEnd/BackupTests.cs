@@ -15,7 +15,7 @@ public sealed class BackupTests : ClusterTests
     private string Folder => Cluster.Folder;
 
     [Fact]
-    public async Task A_backup_under_load_has_all_that_was_acknowledged_before_and_becomes_a_cluster()
+    public async Task Backup_under_load_has_all_acknowledged_writes_and_becomes_a_cluster()
     {
         var (full, increment) = (Path.Combine(Folder, "full.raftbackup"), Path.Combine(Folder, "increment.raftbackup"));
         var ledger = new Ledger();

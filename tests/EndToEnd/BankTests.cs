@@ -17,7 +17,7 @@ public sealed class BankTests : ClusterTests
     private readonly Random _random = new(5);
 
     [Fact]
-    public async Task A_hundred_accounts_keep_their_total_in_every_read_while_leaders_are_killed()
+    public async Task Accounts_keep_their_total_in_every_read_while_leaders_are_killed()
     {
         var opened = await OpenAsync();
         await using var tellers = new Tellers(Cluster);

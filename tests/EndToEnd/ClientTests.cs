@@ -34,7 +34,7 @@ public sealed class ClientTests(SharedCluster shared) : SharedClusterTests(share
     }
 
     [Fact]
-    public async Task A_row_goes_with_its_lease_and_stays_as_long_as_that_is_kept_also_over_a_killed_leader()
+    public async Task Row_lives_as_long_as_its_lease_even_over_a_killed_leader()
     {
         using var client = Client();
         var lease = await client.Leases.HoldAsync(_long.TimeToLive, "me", cancellation: Cancellation);
@@ -204,7 +204,7 @@ public sealed class ClientTests(SharedCluster shared) : SharedClusterTests(share
     }
 
     [Fact]
-    public async Task Rows_are_inserted_patched_and_counted_once_each_while_leaders_are_killed()
+    public async Task Inserts_patches_and_counts_happen_once_while_leaders_are_killed()
     {
         const int Writers = 4;
         using var client = Client();

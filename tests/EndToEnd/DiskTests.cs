@@ -48,7 +48,7 @@ public sealed class DiskTests : ClusterTests
     [InlineData("write", "/log/", 5)]
     [InlineData("sync", "/log/", 5)]
     [InlineData("rename", "/log/", 1)]
-    public async Task A_node_that_is_killed_right_before_a_call_comes_back_and_has_everything(string call, string part, int number)
+    public async Task Node_killed_right_before_a_call_comes_back_with_everything(string call, string part, int number)
     {
         var (hurt, acknowledged) = (Cluster.Others(await Cluster.LeaderAsync()).First(), 0);
         var crash = await CrashAtCall.MakeAsync(Cluster.Folder, hurt.Id);
@@ -112,7 +112,7 @@ public sealed class DiskTests : ClusterTests
     }
 
     [Fact]
-    public async Task Rows_that_turn_out_damaged_while_they_are_read_end_the_node_and_its_next_start_rebuilds_it()
+    public async Task Damage_met_by_a_read_ends_the_node_and_the_next_start_rebuilds_it()
     {
         var hurt = Cluster.Others(await Cluster.LeaderAsync()).First();
         var rows = Path.Combine(hurt.Settings.Data, "store");
@@ -167,7 +167,7 @@ public sealed class DiskTests : ClusterTests
     }
 
     [Fact]
-    public async Task A_leader_whose_rows_are_damaged_passes_none_of_it_on_and_another_takes_over()
+    public async Task Leader_with_damaged_rows_passes_none_on_and_hands_over()
     {
         var hurt = await Cluster.LeaderAsync();
         var late = Cluster.Others(hurt).First();

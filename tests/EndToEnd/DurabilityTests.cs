@@ -6,7 +6,7 @@ namespace RaftCluster.Tests.EndToEnd;
 public sealed class DurabilityTests : ClusterTests
 {
     [Fact]
-    public async Task A_write_on_the_leaders_disk_alone_is_lost_when_another_leads_and_leaves_no_trace()
+    public async Task Write_on_the_leaders_disk_alone_vanishes_when_another_leads()
     {
         var (leader, round) = (await Cluster.LeaderAsync(), 0);
         await leader.Client.PutAsync("before", "1");

@@ -44,7 +44,7 @@ public sealed class EtcdImportTests
     }
 
     [Fact]
-    public async Task Rows_that_the_source_does_not_have_end_an_import_unless_it_is_told_what_to_do_with_them()
+    public async Task Rows_missing_from_the_source_end_an_import_unless_an_option_decides()
     {
         await using var source = await TestNode.LeaderAsync(history: new History(TestNode.ClusterId + 1, 1));
         await using var target = await TestNode.LeaderAsync();

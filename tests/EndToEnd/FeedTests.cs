@@ -20,7 +20,7 @@ public sealed class FeedTests : ClusterTests
         ["--snapshot-log", "1MiB", "--keep-log", "0", "--feed-progress", "200ms"];
 
     [Fact]
-    public async Task Consumers_see_exactly_the_log_while_leaders_are_killed_and_a_node_is_sent_the_rows()
+    public async Task Consumers_see_exactly_the_log_through_leader_kills_and_a_snapshot()
     {
         var ledger = new Ledger();
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);

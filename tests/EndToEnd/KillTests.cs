@@ -52,7 +52,7 @@ public sealed class KillTests : ClusterTests
     }
 
     [Fact]
-    public async Task Every_acknowledged_write_outlives_all_nodes_when_only_a_majority_comes_back()
+    public async Task Acknowledged_writes_outlive_all_nodes_when_only_a_majority_returns()
     {
         var ledger = new Ledger();
         NodeProcess absent;

@@ -35,7 +35,7 @@ public sealed class LockTests : ClusterTests
     }
 
     [Fact]
-    public async Task A_killed_leader_neither_shortens_a_lease_nor_loses_the_order_of_a_queue()
+    public async Task Killed_leader_neither_shortens_a_lease_nor_reorders_a_queue()
     {
         var leader = await Cluster.LeaderAsync();
         var (here, there) = (Cluster.Others(leader).First(), Cluster.Others(leader).Last());

@@ -16,7 +16,7 @@ public sealed class MembershipTests : ClusterTests
         ["--snapshot-log", "1MiB", "--snapshot-interval", "1s", "--keep-log", "0"];
 
     [Fact]
-    public async Task From_one_to_five_and_back_to_one_under_load_no_acknowledged_write_is_lost()
+    public async Task Growing_to_five_and_back_to_one_under_load_loses_no_write()
     {
         var ledger = new Ledger();
         await using (var writers = Writers.Start(Cluster, ledger, "w", 4))
@@ -124,7 +124,7 @@ public sealed class MembershipTests : ClusterTests
     }
 
     [Fact]
-    public async Task A_name_that_was_removed_is_added_again_with_an_empty_folder_and_not_with_the_old_one()
+    public async Task Removed_name_is_added_again_only_with_an_empty_folder()
     {
         await Cluster.JoinAsync(Cluster.Nodes[0], Options);
         var gone = await Cluster.JoinAsync(Cluster.Nodes[0], Options);

@@ -13,7 +13,7 @@ public sealed class ModelTests : ClusterTests
     private protected override string[] Options => ["--election-timeout", "10s"];
 
     [Fact]
-    public Task Two_thousand_random_operations_are_answered_as_by_the_model_with_a_restart_in_the_middle() =>
+    public Task Random_operations_match_the_model_across_a_restart() =>
         Operation.Any.Array[Operations].Seeded().SampleAsync(
             PlayAsync, iter: 1, print: static operations => $"{operations.Length} operations");
 

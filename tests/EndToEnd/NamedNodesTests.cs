@@ -49,7 +49,7 @@ public sealed class NamedNodesTests
     }
 
     [Fact]
-    public async Task One_that_began_the_cluster_and_was_removed_joins_it_again_on_an_empty_folder()
+    public async Task Removed_founder_joins_again_on_an_empty_folder()
     {
         await using var cluster = await TestCluster.StartAsync(3);
         var (first, last) = (cluster.Nodes[0], cluster.Nodes[2]);

@@ -10,7 +10,7 @@ public sealed class RecoverTests : ClusterTests
     private static readonly TimeSpan Bound = TimeSpan.FromSeconds(60);
 
     [Fact]
-    public async Task The_folder_that_holds_most_becomes_a_cluster_with_every_row_its_log_had()
+    public async Task Fullest_folder_becomes_a_cluster_with_every_row_of_its_log()
     {
         var leader = await Cluster.LeaderAsync();
         var (stale, lost) = (Cluster.Others(leader).First(), Cluster.Others(leader).Last());

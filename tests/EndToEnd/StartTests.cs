@@ -58,7 +58,7 @@ public sealed class StartTests(SharedCluster shared) : SharedClusterTests(shared
     }
 
     [Fact]
-    public async Task A_node_whose_history_is_ahead_of_its_clock_waits_until_it_is_told_to_go_on()
+    public async Task Node_with_history_ahead_of_its_clock_waits_until_told_to_go_on()
     {
         await using var cluster = await TestCluster.StartAsync(1);
         var one = cluster.Nodes[0];

@@ -93,7 +93,7 @@ public sealed class SupervisionTests(SharedCluster shared) : SharedClusterTests(
     }
 
     [Fact]
-    public async Task A_node_may_listen_elsewhere_than_others_are_told_and_its_health_is_asked_there()
+    public async Task Node_may_listen_apart_from_its_advertised_address_and_is_probed_there()
     {
         var one = Cluster.Nodes[0];
         await one.StopAsync();

@@ -24,7 +24,7 @@ public sealed class ThemeModelTests : ClusterTests
     private string? _session;
 
     [Fact]
-    public Task Random_requests_of_every_theme_are_answered_as_by_the_model_while_leaders_are_killed() =>
+    public Task Requests_of_every_theme_match_the_model_while_leaders_are_killed() =>
         Act.Any.Array[Acts].Seeded().SampleAsync(PlayAsync, iter: 1, print: static acts => $"{acts.Length} requests");
 
     private async Task PlayAsync(Act[] acts)

@@ -122,7 +122,7 @@ public abstract class IdempotencyConformance : IDisposable
     }
 
     [Fact]
-    public void One_that_comes_late_with_a_lesser_key_of_the_same_time_is_the_oldest_then()
+    public void Late_outcome_with_a_lesser_key_of_the_same_time_is_the_oldest()
     {
         Outcome Keep(string key, int keepAtMost) => Assert.Single(
             Store.Apply(Store.Applied.Index + 1, 1, EntryOf(5, Keyed(key, Put("x"), keepAtMost: keepAtMost))));

@@ -92,7 +92,7 @@ public sealed class QuotaTests : IDisposable
     }
 
     [Fact]
-    public void A_quota_below_what_is_there_lets_it_only_shrink_and_one_that_is_lifted_lets_it_grow()
+    public void Table_over_its_quota_only_shrinks_until_the_quota_is_lifted()
     {
         using var store = RowStore.Open(_folder.Path, _small);
         Define(store, "t", """{"key":"given"}""");
@@ -153,7 +153,7 @@ public sealed class QuotaTests : IDisposable
     [Theory]
     [InlineData(null)]
     [InlineData(1L)]
-    public void A_store_that_was_not_counted_or_written_by_an_older_version_since_is_counted_when_it_is_opened(long? counted)
+    public void Store_with_missing_or_outdated_counts_is_counted_when_opened(long? counted)
     {
         using (var store = RowStore.Open(_folder.Path, _small))
         {

@@ -14,7 +14,7 @@ public sealed class RowStoreCopyTests : IDisposable
     public void Dispose() => _folder.Dispose();
 
     [Fact]
-    public async Task Copies_made_beside_applying_stand_at_an_entrys_end_and_go_on_from_there()
+    public async Task Copy_made_while_applying_stands_at_an_entrys_end_and_goes_on()
     {
         const int entries = 3_000;
         var log = Enumerable.Range(1, entries).Select(Entry).ToArray();

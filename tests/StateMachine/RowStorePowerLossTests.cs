@@ -33,7 +33,7 @@ public sealed class RowStorePowerLossTests : IDisposable
     public void Dispose() => _folder.Dispose();
 
     [Fact]
-    public async Task A_power_loss_at_any_call_keeps_what_was_flushed_and_stands_at_an_entrys_end()
+    public async Task Power_loss_at_any_call_keeps_flushed_rows_and_whole_entries()
     {
         if (RecordedCalls.FolderOfThisProcess is { } folder)
         {

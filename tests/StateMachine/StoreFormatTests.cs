@@ -30,7 +30,7 @@ public sealed class StoreFormatTests : IDisposable
     }
 
     [Fact]
-    public void A_store_without_what_is_new_differs_from_format_1_in_its_number_and_the_counts_of_rows_alone()
+    public void Store_without_new_features_is_format_1_plus_number_and_row_counts()
     {
         using (var store = RowStore.Open(_folder.Path))
         {

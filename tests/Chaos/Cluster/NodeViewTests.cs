@@ -9,7 +9,7 @@ public sealed class NodeViewTests
     [InlineData("n1", 0.25)]
     [InlineData("n2", null)]
     [InlineData("n4", null)]
-    public void A_node_says_how_much_of_a_snapshot_it_has_and_one_that_is_no_member_any_more_says_nothing(string node, double? expected)
+    public void Node_reports_its_snapshot_progress_and_a_former_member_nothing(string node, double? expected)
     {
         using var answer = JsonDocument.Parse(
             """{"members":[{"id":"n1","snapshot":{"bytes":25,"totalBytes":100}},{"id":"n2"}]}""");

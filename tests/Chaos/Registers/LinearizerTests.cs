@@ -28,7 +28,7 @@ public sealed class LinearizerTests
         Linearizer.Judge([Write(1, 0, 10), Write(2, 0, 10), Read(1, 11, 12), Read(2, 13, 14)]));
 
     [Fact]
-    public void A_new_value_then_the_old_one_is_not_sound_even_while_the_write_is_under_way() => Assert.IsType<Linearity.Broken>(
+    public void New_value_then_the_old_one_is_unsound_even_during_the_write() => Assert.IsType<Linearity.Broken>(
         Linearizer.Judge([Write(1, 0, 1), Write(2, 2, 20), Read(2, 3, 4), Read(1, 5, 6)]));
 
     [Theory]

@@ -80,7 +80,7 @@ public sealed class ScheduleTests
     public void Schedule_with_a_malformed_time_is_refused(string text) => Assert.Null(RunCommand.Time(text));
 
     [Fact]
-    public void A_row_is_left_for_a_new_one_after_so_many_operations_or_unknown_outcomes()
+    public void Row_is_left_after_its_limit_of_operations_or_unknown_outcomes()
     {
         var keys = new Generation("register/a", 10);
         for (var at = 0; at < 10; at++)

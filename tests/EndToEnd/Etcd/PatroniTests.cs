@@ -11,7 +11,7 @@ public sealed class PatroniTests : ClusterTests
     private static readonly TimeSpan _bound = TimeSpan.FromMinutes(2);
 
     [Fact]
-    public async Task A_replica_is_promoted_once_when_the_primary_is_killed_and_never_when_our_leader_is()
+    public async Task Killed_primary_causes_one_promotion_and_a_killed_leader_none()
     {
         Tool.Require(PatroniNode.Program, "Debian's packages patroni and postgresql");
         await using var one = await PatroniNode.StartAsync("p1", Cluster.Authorities);

@@ -8,7 +8,7 @@ public sealed class AlertTests : ClusterTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_node_that_is_down_a_quorum_that_is_lost_and_a_leader_that_does_not_stay_are_told()
+    public async Task Alerts_fire_for_a_dead_node_a_lost_quorum_and_an_unsteady_leader()
     {
         await using var prometheus = await PrometheusServer.StartAsync(Cluster.Authorities);
         await prometheus.ClearsAsync();

@@ -36,7 +36,7 @@ public sealed class SecureClusterTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_cluster_serves_loses_its_leader_and_grows_behind_certificates_and_tokens()
+    public async Task Cluster_with_certificates_and_tokens_serves_fails_over_and_grows()
     {
         Make(3, secure: true);
         _nodes.ForEach(node => node.Start());

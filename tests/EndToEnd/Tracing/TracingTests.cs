@@ -12,7 +12,7 @@ public sealed class TracingTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_put_through_a_follower_is_one_trace_from_the_client_to_the_rows_and_its_id_is_in_both_nodes_logs()
+    public async Task Put_through_a_follower_is_one_trace_with_its_id_in_both_logs()
     {
         await using var collector = await Collector.StartAsync(HttpProtocols.Http1);
         await using var cluster = await TestCluster.StartAsync(
@@ -47,7 +47,7 @@ public sealed class TracingTests
     }
 
     [Fact]
-    public async Task A_refusal_names_its_trace_and_an_administrators_action_is_in_the_audit_logs_of_both_nodes()
+    public async Task Refusal_names_its_trace_and_an_admin_action_is_in_both_audit_logs()
     {
         await using var cluster = await TestCluster.StartAsync(3, "--election-timeout", "5s");
         var leader = await cluster.LeaderAsync();

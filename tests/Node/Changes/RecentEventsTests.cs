@@ -27,7 +27,7 @@ public sealed class RecentEventsTests
     }
 
     [Fact]
-    public void The_newest_is_kept_whatever_its_length_and_revisions_of_no_interest_cost_nothing()
+    public void Newest_event_is_kept_at_any_length_and_other_revisions_cost_nothing()
     {
         var events = Events(2, 10_000);
         var recent = new RecentEvents(most: 100);

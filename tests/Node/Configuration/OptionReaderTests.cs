@@ -21,7 +21,7 @@ public sealed class OptionReaderTests
     }
 
     [Fact]
-    public void Outcomes_are_kept_for_ten_times_as_long_as_clients_repeat_a_write_however_many_write()
+    public void Outcomes_are_kept_ten_times_as_long_as_clients_retry_at_any_load()
     {
         const int MostWritesInASecond = 20_000;
         var options = Sound(["--node", "n1", "--data", "d"]);
@@ -246,7 +246,7 @@ public sealed class OptionReaderTests
     }
 
     [Fact]
-    public void An_option_that_stands_twice_in_the_file_has_its_first_value_and_a_warning()
+    public void Option_stated_twice_in_the_file_has_its_first_value_and_a_warning()
     {
         using var file = new TestFile("""{ "node": "n1", "data": "d", "keep-history": "1h", "keep-history": "48h" }""");
 

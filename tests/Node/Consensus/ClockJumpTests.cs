@@ -11,7 +11,7 @@ public sealed class ClockJumpTests
     [Theory]
     [InlineData(1)]
     [InlineData(3)]
-    public async Task A_leader_whose_clock_is_days_ahead_for_a_while_leaves_no_trace_in_the_log(int nodes)
+    public async Task Leader_clock_briefly_days_ahead_leaves_no_trace_in_the_log(int nodes)
     {
         await using var cluster = TestCluster.Make(nodes);
         var clocks = new Dictionary<string, JumpingTime>(StringComparer.Ordinal);

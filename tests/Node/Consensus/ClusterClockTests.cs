@@ -46,7 +46,7 @@ public sealed class ClusterClockTests
     }
 
     [Fact]
-    public void Clocks_that_all_jump_and_come_back_are_not_followed_as_those_of_one_machine()
+    public void Clocks_that_all_jump_together_and_come_back_are_not_followed()
     {
         var clock = Heard("n2", "n3");
         _own.Jump(TimeSpan.FromDays(3));

@@ -10,7 +10,7 @@ public sealed class ConsensusTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_node_that_is_the_whole_cluster_leads_and_keeps_its_rows_over_restarts()
+    public async Task Single_node_leads_and_keeps_its_rows_over_restarts()
     {
         await using var cluster = await TestCluster.StartAsync(1);
         for (var start = 1; start <= 3; start++)

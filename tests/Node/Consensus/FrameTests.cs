@@ -113,7 +113,7 @@ public sealed class FrameTests
         });
 
     [Fact]
-    public void An_answer_of_a_node_that_tells_no_room_is_understood_and_so_is_one_that_tells_it_by_those()
+    public void Answers_with_and_without_room_are_understood_by_old_and_new_nodes()
     {
         var older = Frame.Numbers(FrameKind.AppendReply, 3, 7, 2);
         Assert.Equal(new AppendReply(3, 7, 2), Frame.ReadAppendReply(older.AsMemory(Frame.HeadLength)));

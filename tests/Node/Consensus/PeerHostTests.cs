@@ -78,7 +78,7 @@ public sealed class PeerHostTests : IDisposable
     }
 
     [Fact]
-    public async Task Of_several_addresses_one_that_answers_is_taken_and_only_all_of_them_refuse()
+    public async Task Host_with_several_addresses_refuses_only_when_all_of_them_do()
     {
         Listen(_second);
         _answer = () => Task.FromResult<IPAddress[]>([_first, _second]);
@@ -107,7 +107,7 @@ public sealed class PeerHostTests : IDisposable
     }
 
     [Fact]
-    public async Task A_moved_node_stays_reachable_when_another_channel_fails_while_it_is_found()
+    public async Task Moved_node_stays_reachable_when_another_channel_fails_meanwhile()
     {
         Listen(_second);
         var host = MovedHost();

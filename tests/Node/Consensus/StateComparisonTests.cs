@@ -26,7 +26,7 @@ public sealed class StateComparisonTests
     }
 
     [Fact]
-    public void A_state_that_differs_stops_the_node_and_names_the_entry_and_both_hashes()
+    public void Differing_state_stops_the_node_and_names_the_entry_and_both_hashes()
     {
         Apply(1, 11);
         Apply(2, 22);

@@ -4,7 +4,7 @@ namespace RaftCluster.Tests.Node.Http;
 public sealed partial class AccessTests
 {
     [Fact]
-    public async Task A_limited_token_neither_keeps_nor_fills_a_lease_that_others_rows_are_on()
+    public async Task Limited_token_neither_keeps_nor_fills_a_lease_with_others_rows()
     {
         await using var node = await TestNode.LeaderAsync(Asking);
         var token = await MakeAsync(node, "app", """{"role":"write","on":["kv/app/"]}""");

@@ -57,7 +57,7 @@ public sealed partial class AccessTests : IDisposable
     public void Dispose() => File.Delete(_file);
 
     [Fact]
-    public async Task Every_path_and_verb_takes_a_token_that_is_good_for_it_and_no_lesser_one()
+    public async Task Every_path_and_verb_takes_a_sufficient_token_and_no_lesser_one()
     {
         await using var node = await TestNode.LeaderAsync(Asking);
         var tokens = new List<string?> { null };
@@ -243,7 +243,7 @@ public sealed partial class AccessTests : IDisposable
     }
 
     [Fact]
-    public async Task A_token_holds_until_another_takes_its_name_or_it_is_revoked_and_is_shown_once()
+    public async Task Token_is_shown_once_and_holds_until_replaced_or_revoked()
     {
         await using var node = await TestNode.LeaderAsync(Asking);
         var made = await node.SendAsync("PUT", "/v1/tokens/web", """{"role":"read","on":["orders"]}""", [.. Showing(Admin), "Idempotency-Key: k"]);

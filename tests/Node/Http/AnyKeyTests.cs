@@ -50,7 +50,7 @@ public sealed class AnyKeyTests
     }
 
     [Fact]
-    public async Task Long_keys_go_by_address_as_far_as_that_has_room_and_pages_go_on_behind_them()
+    public async Task Long_keys_go_by_address_while_they_fit_and_pages_go_on_behind_them()
     {
         await using var node = await TestNode.LeaderAsync();
         var client = new EtcdClient(node);

@@ -11,7 +11,7 @@ public sealed class BatchTests
     private const string Json = "Content-Type: application/json";
 
     [Fact]
-    public async Task Each_item_has_a_revision_and_an_answer_of_its_own_in_the_order_of_the_items()
+    public async Task Each_item_has_its_own_revision_and_answer_in_order()
     {
         await using var node = await SomeRowsAsync();
 
@@ -111,7 +111,7 @@ public sealed class BatchTests
     }
 
     [Fact]
-    public async Task An_item_that_is_sent_again_under_its_key_is_done_once_and_another_under_it_is_refused()
+    public async Task Resent_item_is_done_once_and_another_under_its_key_is_refused()
     {
         var (leader, follower) = await TestNode.PairAsync();
         await using var first = leader;

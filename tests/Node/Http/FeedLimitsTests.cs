@@ -58,7 +58,7 @@ public sealed class FeedLimitsTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_store_that_is_switched_goes_on_without_a_gap_or_ends_when_there_is_one(bool gap)
+    public async Task Feed_over_a_switched_store_goes_on_without_a_gap_or_ends_at_one(bool gap)
     {
         await using var node = await TestNode.LeaderAsync();
         await node.PutAsync("a", "1");

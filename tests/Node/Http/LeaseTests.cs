@@ -107,7 +107,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public async Task A_row_that_is_written_anew_leaves_its_lease_which_ends_if_it_was_for_that_row()
+    public async Task Rewritten_row_leaves_its_lease_which_ends_if_it_was_for_that_row()
     {
         await using var node = await TestNode.LeaderAsync();
         var lease = (await node.SendAsync("PUT", "/v1/kv/a?ttl=1h", "v")).Json.GetProperty("lease").GetInt64();

@@ -65,7 +65,7 @@ public sealed class LockRepeatTests
     }
 
     [Fact]
-    public async Task Guards_that_were_too_many_are_taken_under_the_same_key_once_there_is_room()
+    public async Task Refused_guards_are_taken_under_the_same_key_once_there_is_room()
     {
         await using var node = await TestNode.LeaderAsync();
         for (var from = 0; from < 64; from += 16)

@@ -41,7 +41,7 @@ public sealed class QuotaTests
     }
 
     [Fact]
-    public async Task The_refusal_is_the_same_under_the_same_key_and_the_definition_says_the_quota_and_the_list_the_use()
+    public async Task Refusal_repeats_under_its_key_and_quota_and_use_are_shown()
     {
         await using var node = await StartAsync("""{"maxRows":2,"maxBytes":1000}""");
         var first = await node.SendAsync("PUT", "/v1/tables/t/rows/c", """{"n":1}""", "Idempotency-Key: q");
@@ -82,7 +82,7 @@ public sealed class QuotaTests
     }
 
     [Fact]
-    public async Task In_a_batch_each_put_of_kv_is_held_to_its_quota_by_itself_and_deletes_go()
+    public async Task Batch_holds_each_put_of_kv_to_the_quota_and_lets_deletes_through()
     {
         await using var node = await StartKvAsync("""{"maxRows":2}""");
 
@@ -96,7 +96,7 @@ public sealed class QuotaTests
     }
 
     [Fact]
-    public async Task Kvs_quota_is_set_shown_with_its_use_changed_on_a_condition_and_taken_away()
+    public async Task Quota_of_kv_is_set_shown_changed_on_a_condition_and_removed()
     {
         await using var node = await TestNode.LeaderAsync();
         Assert.Equal("""{"name":"kv","builtIn":true,"key":"given","rows":0,"bytes":0}""", (await node.GetAsync("/v1/tables/kv")).Text);

@@ -50,7 +50,7 @@ public sealed class RangeTests
     }
 
     [Fact]
-    public async Task A_transaction_and_a_client_of_etcd_remove_them_as_well_without_holding_others_up()
+    public async Task Transaction_and_etcd_client_remove_a_range_without_blocking_others()
     {
         await using var node = await TestNode.LeaderAsync();
         await FillAsync(node, """{"op":"put","key":"many/KEY","value":"v"}""");

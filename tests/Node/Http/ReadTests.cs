@@ -84,7 +84,7 @@ public sealed class ReadTests
     }
 
     [Fact]
-    public async Task Without_a_leader_a_read_that_needs_one_is_refused_and_a_local_one_is_not()
+    public async Task Read_without_a_leader_is_refused_unless_it_needs_none()
     {
         await using var node = await TestNode.LeaderAsync();
         await node.PutAsync("a", "v");

@@ -169,7 +169,7 @@ public sealed partial class TableRowTests
     }
 
     [Fact]
-    public async Task A_change_of_the_definition_between_check_and_apply_makes_the_write_check_again()
+    public async Task Definition_changed_before_apply_makes_the_write_check_again()
     {
         await using var node = await TestNode.LeaderAsync();
         await node.SendAsync("PUT", "/v1/tables/t", """{"columns":[{"name":"a","type":"string"}]}""");

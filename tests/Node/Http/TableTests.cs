@@ -63,7 +63,7 @@ public sealed class TableTests
     }
 
     [Fact]
-    public async Task Old_rows_show_what_a_new_definition_says_and_their_history_what_the_old_one_said()
+    public async Task Old_rows_follow_the_new_definition_and_their_history_the_old_one()
     {
         await using var node = await TestNode.LeaderAsync();
         await node.SendAsync("PUT", "/v1/tables/t", """{"columns":[{"name":"a","type":"string"},{"name":"b","type":"number","nullable":true}]}""");

@@ -80,7 +80,7 @@ public sealed class LeaderlessRowsTests
     }
 
     [Fact]
-    public async Task A_copy_that_lost_its_disk_answers_no_reads_until_the_others_have_filled_it()
+    public async Task Copy_that_lost_its_disk_answers_no_reads_until_it_is_refilled()
     {
         await using var copies = TestCopies.Start(3);
         for (var key = 0; key < 50; key++)

@@ -58,7 +58,7 @@ public sealed class RepairTests
     }
 
     [Fact]
-    public void Hints_are_bounded_and_a_row_that_is_missed_during_its_delivery_stays_noted()
+    public void Hints_are_bounded_and_a_row_missed_during_delivery_stays_noted()
     {
         var hints = new Hints(mostBytes: 100);
         Assert.Equal([true, true, true, false], [hints.Add([1]), hints.Add([2]), hints.Add([1]), hints.Add([3])]);

@@ -19,7 +19,7 @@ public sealed class LeaseKeeperTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_lease_without_signs_of_life_ends_when_its_time_is_over_and_not_before()
+    public async Task Lease_without_renewal_ends_when_its_time_is_over_and_not_before()
     {
         await using var leader = await Leader.StartAsync();
         var id = await leader.GrantAsync();
@@ -107,7 +107,7 @@ public sealed class LeaseKeeperTests
     }
 
     [Fact]
-    public async Task A_lease_whose_end_is_proposed_takes_no_sign_of_life_until_that_is_decided()
+    public async Task Lease_whose_end_is_proposed_takes_no_renewal_until_that_is_decided()
     {
         await using var leader = await Leader.StartAsync();
         var id = await leader.GrantAsync();
@@ -175,7 +175,7 @@ public sealed class LeaseKeeperTests
     }
 
     [Fact]
-    public async Task A_lease_that_is_held_does_not_end_and_has_a_full_term_when_it_is_let_go()
+    public async Task Held_lease_does_not_end_and_has_a_full_term_when_released()
     {
         await using var leader = await Leader.StartAsync();
         var id = await leader.GrantAsync();
@@ -257,7 +257,7 @@ public sealed class LeaseKeeperTests
     }
 
     [Fact]
-    public async Task Many_who_keep_leases_alive_while_others_end_lose_none_that_was_confirmed()
+    public async Task Concurrent_renewals_and_expiries_lose_no_confirmed_lease()
     {
         await using var leader = await Leader.StartAsync();
         leader.GrantMany(500);

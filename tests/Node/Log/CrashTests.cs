@@ -174,7 +174,7 @@ public sealed class CrashTests
     }
 
     [Fact]
-    public async Task No_segment_is_dropped_on_the_strength_of_a_cut_that_is_not_on_the_disk_yet()
+    public async Task No_segment_is_dropped_for_a_cut_that_is_not_yet_on_the_disk()
     {
         using var entered = new SemaphoreSlim(0);
         using var proceed = new SemaphoreSlim(0);

@@ -99,7 +99,7 @@ public sealed class LogConcurrencyTests : IDisposable
     }
 
     [Fact]
-    public async Task A_leaders_entries_are_written_by_who_brings_them_and_a_leaders_own_by_the_log()
+    public async Task Received_entries_are_written_by_the_caller_and_own_ones_by_the_log()
     {
         var disk = new SimulatedDisk();
         await using var log = SimulatedLog.Open(disk);

@@ -178,7 +178,7 @@ public sealed class LogToolTests : IDisposable
     }
 
     [Fact]
-    public async Task Segments_from_before_a_new_beginning_are_void_and_nothing_in_them_counts()
+    public async Task Segments_from_before_a_new_beginning_are_void()
     {
         await WriteAsync();
         var first = Path.Combine(LogFolderPath, LogFolder.SegmentName(1));

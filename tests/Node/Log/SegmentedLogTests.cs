@@ -78,7 +78,7 @@ public sealed class SegmentedLogTests : IDisposable
     }
 
     [Fact]
-    public async Task A_conflict_with_a_committed_entry_breaks_an_invariant_and_changes_nothing()
+    public async Task Conflict_with_a_committed_entry_throws_and_changes_nothing()
     {
         await using var log = Open();
         log.Append([Entry(1, 1), Entry(2, 1)], committed: 0);

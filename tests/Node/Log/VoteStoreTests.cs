@@ -99,7 +99,7 @@ public sealed class VoteStoreTests : IDisposable
     }
 
     [Fact]
-    public async Task A_vote_file_missing_beside_an_empty_log_is_a_crash_at_the_very_beginning()
+    public async Task Missing_vote_file_beside_an_empty_log_counts_as_an_early_crash()
     {
         await SegmentedLog.Open(_folder.Path, new SegmentedLogOptions { SegmentBytes = 8192 }).DisposeAsync();
 

@@ -12,7 +12,7 @@ namespace RaftCluster.Tests.Node.Metrics;
 public sealed class EtcdMetricsTests
 {
     [Fact]
-    public async Task Calls_are_counted_by_method_and_status_and_streams_and_watches_while_they_last()
+    public async Task Calls_are_counted_by_method_and_status_and_streams_while_they_last()
     {
         await using var node = await TestNode.LeaderAsync();
         await CallAsync(node);

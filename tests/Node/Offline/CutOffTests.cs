@@ -81,7 +81,7 @@ public sealed class CutOffTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_restore_leaves_all_of_it_or_a_folder_that_no_node_starts_on_and_the_backup_as_it_was()
+    public async Task Cut_off_restore_is_whole_or_unusable_and_leaves_the_backup_intact()
     {
         var (backup, reached) = await BackUpAsync();
         var before = await File.ReadAllBytesAsync(backup, TestContext.Current.CancellationToken);

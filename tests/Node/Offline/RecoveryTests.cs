@@ -31,7 +31,7 @@ public sealed class RecoveryTests : IDisposable
     }
 
     [Fact]
-    public async Task With_the_flag_it_is_the_only_member_of_another_cluster_and_its_log_is_as_it_was()
+    public async Task Forced_recovery_makes_a_new_cluster_of_one_and_keeps_the_log()
     {
         await MakeAsync("n2", 3, 9);
         var data = _folder.Sub("n2");

@@ -56,7 +56,7 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
-    public async Task One_of_another_authority_and_one_that_is_over_are_refused_with_the_reason()
+    public async Task Foreign_or_expired_certificate_is_refused_with_the_reason()
     {
         var elsewhere = Directory.CreateDirectory(Path.Combine(_folder, "other")).FullName;
         CertificateFiles.MakeAuthority(elsewhere, TimeSpan.FromDays(30), _now);
@@ -73,7 +73,7 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
-    public async Task Where_a_CA_signs_others_too_a_node_is_known_by_a_name_that_all_nodes_have()
+    public async Task Node_under_a_shared_CA_is_known_by_a_name_that_all_nodes_have()
     {
         foreach (var (id, names) in new[] { ("n1", (string[])["nodes.example"]), ("n2", ["nodes.example"]), ("shop", ["shop.example"]) })
         {
@@ -101,7 +101,7 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
-    public async Task Both_versions_of_HTTP_are_spoken_behind_a_certificate_and_clear_text_is_not()
+    public async Task Node_with_a_certificate_speaks_both_HTTP_versions_and_no_clear_text()
     {
         await using var node = await TestNode.LeaderAsync(options => options with { Security = TestCertificates.Of("n1") });
         var value = new byte[1 << 20];
@@ -143,7 +143,7 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
-    public void A_new_certificate_that_others_would_refuse_is_not_taken_and_the_log_says_why()
+    public void New_certificate_that_others_would_refuse_is_logged_and_not_taken()
     {
         var (time, log) = (new VirtualTime(jumps: false), new LogLines());
         CertificateFiles.MakeNode(_folder, "n1", [], TimeSpan.FromDays(10), _now);

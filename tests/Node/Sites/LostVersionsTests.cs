@@ -12,7 +12,7 @@ namespace RaftCluster.Tests.Node.Sites;
 public sealed class LostVersionsTests
 {
     [Fact]
-    public async Task The_oldest_go_when_a_table_has_too_many_and_all_when_their_time_is_over()
+    public async Task Lost_versions_go_when_a_table_has_too_many_or_their_time_is_over()
     {
         await using var node = await TestNode.LeaderAsync();
         await node.WriteAsync("PUT", "/v1/sites/eu", """{"own":true}""");

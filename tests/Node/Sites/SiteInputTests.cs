@@ -34,7 +34,7 @@ public sealed class SiteInputTests
     }
 
     [Fact]
-    public async Task Second_cluster_of_one_name_gets_and_gives_nothing_until_it_replaces_the_first()
+    public async Task Second_cluster_of_one_name_is_shut_out_until_it_replaces_the_first()
     {
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");
@@ -84,7 +84,7 @@ public sealed class SiteInputTests
     }
 
     [Fact]
-    public void Change_that_no_replica_could_apply_or_from_the_future_stays_out_of_the_log()
+    public void Change_that_is_invalid_or_from_the_future_stays_out_of_the_log()
     {
         var table = new RaftCluster.Node.Tables.Table("t", TableDefinition.Free, 1, 1, 1);
         Assert.Single(HeardChanges.Check(Tell("1", "{}", 60_000_000), table, now: 0).Versions.Versions);

@@ -54,7 +54,7 @@ public sealed class SiteLinkTests
     }
 
     [Fact]
-    public async Task Merging_rows_older_than_the_sharing_keeps_sums_and_shows_the_column_that_lost()
+    public async Task Merge_of_rows_older_than_the_sharing_keeps_sums_and_shows_the_loser()
     {
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");
@@ -88,7 +88,7 @@ public sealed class SiteLinkTests
     }
 
     [Fact]
-    public async Task History_is_held_for_an_absent_site_which_compares_in_one_revision_past_the_limit()
+    public async Task Absent_site_holds_history_and_past_the_limit_compares_in_one_revision()
     {
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");
@@ -129,7 +129,7 @@ public sealed class SiteLinkTests
     }
 
     [Fact]
-    public async Task Unsharing_reaches_the_other_site_and_sharing_again_merges_what_was_written_since()
+    public async Task Unsharing_reaches_the_other_site_and_sharing_again_merges_new_writes()
     {
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");

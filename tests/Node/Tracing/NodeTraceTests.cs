@@ -40,7 +40,7 @@ public sealed class NodeTraceTests
     }
 
     [Fact]
-    public void A_line_of_the_log_has_its_trace_while_the_request_is_under_way_and_no_longer()
+    public void Log_line_has_its_trace_only_while_the_request_is_under_way()
     {
         var request = new Activity("request").SetIdFormat(ActivityIdFormat.W3C).Start();
         var line = LineFormatter.Format(TimeProvider.System, LogLevel.Warning, "A.B", "what", exception: null);

@@ -64,7 +64,7 @@ public sealed class SharedRowsTests
         iter: 150);
 
     [Fact]
-    public void A_version_that_lost_stays_readable_and_one_that_was_replaced_does_not_come_back()
+    public void Losing_version_stays_readable_and_a_replaced_one_does_not_return()
     {
         using var folder = new TemporaryFolder();
         var sites = Enumerable.Range(0, 2).Select(site => Open(Path.Combine(folder.Path, $"{site}"), site, "newest")).ToArray();
@@ -103,7 +103,7 @@ public sealed class SharedRowsTests
     }
 
     [Fact]
-    public void Row_of_a_restored_site_does_not_come_back_after_its_tombstone_was_forgotten()
+    public void Row_of_a_restored_site_stays_deleted_after_its_tombstone_is_gone()
     {
         using var folder = new TemporaryFolder();
         var sites = Enumerable.Range(0, 2).Select(site => Open(Path.Combine(folder.Path, $"{site}"), site, "newest")).ToArray();

@@ -51,7 +51,7 @@ public sealed class CandidacyTests
     [InlineData(FailoverMode.Automatic, true, true)]
     [InlineData(FailoverMode.Automatic, false, false)]
     [InlineData(FailoverMode.Manual, true, false)]
-    public void A_drained_node_stands_as_the_last_resort_unless_it_may_not_for_another_reason(FailoverMode mode, bool rebuilt, bool may)
+    public void Drained_node_stands_as_the_last_resort_unless_otherwise_barred(FailoverMode mode, bool rebuilt, bool may)
     {
         var candidacy = new Candidacy(mode, () => rebuilt, () => true, TimeProvider.System) { IsDrained = true };
         Assert.False(candidacy.MayStand(5));

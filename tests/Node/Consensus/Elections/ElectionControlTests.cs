@@ -22,7 +22,7 @@ public sealed class ElectionControlTests
 
     /// <summary>The library's clock begins when the machine does.</summary>
     [Fact]
-    public async Task A_leader_can_be_forgotten_on_a_machine_that_started_less_than_the_timeout_ago()
+    public async Task Leader_can_be_forgotten_on_a_machine_that_has_just_booted()
     {
         await using var cluster = await ScriptedCluster.LeadAsync(3);
         var up = TimeSpan.FromMilliseconds(Math.Min(Environment.TickCount64, int.MaxValue / 2));

@@ -68,7 +68,7 @@ public sealed class OperatorTests
     }
 
     [Fact]
-    public async Task A_drained_leader_hands_over_and_does_not_lead_again_until_it_is_undrained()
+    public async Task Drained_leader_hands_over_and_does_not_lead_until_undrained()
     {
         await using var cluster = await TestCluster.StartAsync(3);
         var leader = await cluster.LeaderAsync(Cancellation);
@@ -150,7 +150,7 @@ public sealed class OperatorTests
 
     /// <summary>The timeouts are so long that an election by them would be a hang.</summary>
     [Fact]
-    public async Task A_leader_whose_process_ends_is_replaced_long_before_the_election_timeout()
+    public async Task Leader_whose_process_ends_is_replaced_before_the_election_timeout()
     {
         await using var cluster = await TestCluster.StartAsync(3, options => options with { ElectionTimeout = TimeSpan.FromMinutes(30) });
         Assert.IsType<LeadershipResult.Done>(await cluster["n1"].FailOverAsync(Cancellation));

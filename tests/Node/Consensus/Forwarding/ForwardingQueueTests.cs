@@ -69,7 +69,7 @@ public sealed class ForwardingQueueTests : IDisposable
     }
 
     [Fact]
-    public async Task When_another_leads_what_waits_is_let_go_and_what_is_under_way_is_still_answered()
+    public async Task New_leader_releases_waiting_writes_and_sent_ones_are_still_answered()
     {
         var queue = new ForwardingQueue(_leader, 1000);
         var sent = Propose(queue, 1);

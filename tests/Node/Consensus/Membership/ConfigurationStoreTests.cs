@@ -48,7 +48,7 @@ public sealed class ConfigurationStoreTests
     }
 
     [Fact]
-    public void An_entry_cut_anywhere_with_more_behind_it_or_of_another_format_is_refused()
+    public void Entry_that_is_cut_too_long_or_of_another_format_is_refused()
     {
         var bytes = ConfigurationCodec.Encode(ClusterConfiguration.Initial(Members.Of(3)));
         for (var length = 0; length < bytes.Length; length++)
@@ -78,7 +78,7 @@ public sealed class ConfigurationStoreTests
     }
 
     [Fact]
-    public async Task The_newest_one_in_the_log_counts_and_the_one_before_when_that_is_cut_off()
+    public async Task Newest_configuration_counts_and_the_previous_one_after_truncation()
     {
         var disk = new SimulatedDisk();
         await using var log = SimulatedLog.Open(disk);
@@ -152,7 +152,7 @@ public sealed class ConfigurationStoreTests
     }
 
     [Fact]
-    public async Task After_a_crash_at_any_call_the_log_never_has_a_configuration_that_is_not_known()
+    public async Task Crash_at_any_call_leaves_no_unknown_configuration_in_the_log()
     {
         for (var call = 0; ; call++)
         {

@@ -70,7 +70,7 @@ public sealed class PartitionedChangeTests
     }
 
     [Fact]
-    public async Task The_member_that_is_added_is_cut_off_and_counts_for_nothing_until_it_is_back()
+    public async Task Added_member_that_is_cut_off_does_not_count_until_it_is_back()
     {
         await using var cluster = TestCluster.Make(3);
         await using var network = await OneWayNetwork.StartAsync(cluster);
@@ -97,7 +97,7 @@ public sealed class PartitionedChangeTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task The_member_that_is_removed_is_cut_off_and_disturbs_nobody_when_it_is_back(bool hears)
+    public async Task Removed_member_that_was_cut_off_disturbs_nobody_on_its_return(bool hears)
     {
         await using var cluster = TestCluster.Make(3);
         await using var network = await OneWayNetwork.StartAsync(cluster);

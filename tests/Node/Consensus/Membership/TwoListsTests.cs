@@ -82,7 +82,7 @@ public sealed class TwoListsTests
     }
 
     [Fact]
-    public async Task A_candidate_that_is_no_member_yet_is_judged_by_its_log_and_a_vote_is_kept_by_name()
+    public async Task Unlisted_candidate_is_judged_by_its_log_and_the_vote_is_kept_by_name()
     {
         var voter = await OurFollower.StartAsync(isLoyal: false);
         Assert.True(await voter.TakeAsync(3, 0, 0, Follower.Entries(1, 3, "a", "b")));

@@ -10,7 +10,7 @@ public sealed partial class InstallCrashTests
         [(Survival.Nothing, 0), (Survival.Everything, 0), (Survival.Any, 3)];
 
     [Fact]
-    public async Task A_kill_at_any_call_of_an_installation_and_then_a_power_loss_at_any_call_of_going_on_leave_old_rows_or_new_ones()
+    public async Task Kill_then_power_loss_in_an_installation_leaves_old_or_new_rows()
     {
         await TwiceAsync(
             RunAsync,
@@ -19,7 +19,7 @@ public sealed partial class InstallCrashTests
     }
 
     [Fact]
-    public async Task A_kill_at_any_call_of_a_rebuild_and_then_a_power_loss_at_any_call_of_going_on_never_mix_two_logs()
+    public async Task Kill_then_power_loss_in_a_rebuild_never_mixes_two_logs()
     {
         await TwiceAsync(
             RebuildAsync,
@@ -28,7 +28,7 @@ public sealed partial class InstallCrashTests
     }
 
     [Fact]
-    public async Task A_crash_after_rows_were_noted_as_damaged_leaves_the_note_or_the_rebuild()
+    public async Task Crash_after_damage_was_noted_leaves_the_note_or_the_rebuild()
     {
         var finished = false;
         for (var crashAt = 1; !finished; crashAt++)

@@ -33,7 +33,7 @@ public sealed partial class InstallCrashTests
         new ConfigurationAt(7, 2, ClusterConfiguration.Initial(Members.Of(3))));
 
     [Fact]
-    public async Task A_crash_at_any_call_of_an_installation_leaves_the_old_rows_or_the_new_ones()
+    public async Task Crash_at_any_call_of_an_installation_leaves_old_or_new_rows()
     {
         var finished = false;
         for (var crashAt = 1; !finished; crashAt++)
@@ -64,7 +64,7 @@ public sealed partial class InstallCrashTests
     }
 
     [Fact]
-    public async Task A_crash_while_a_damaged_log_is_set_aside_never_mixes_it_with_the_new_one()
+    public async Task Crash_while_a_damaged_log_is_set_aside_never_mixes_two_logs()
     {
         var finished = false;
         for (var crashAt = 1; !finished; crashAt++)

@@ -50,7 +50,7 @@ public sealed class SnapshotFormatTests
     [InlineData(".hidden")]
     [InlineData("000012.sst.part")]
     [InlineData("nul\0")]
-    public void A_file_that_would_leave_its_folder_or_pass_for_an_unfinished_one_is_refused(string name) =>
+    public void File_name_that_leaves_its_folder_or_looks_unfinished_is_refused(string name) =>
         Assert.Throws<InvalidDataException>(
             () => SnapshotManifest.Decode((_manifest with { Files = [new SnapshotFile(name, 1)] }).Encode()));
 
@@ -66,7 +66,7 @@ public sealed class SnapshotFormatTests
     }
 
     [Fact]
-    public void A_chunk_comes_out_as_it_went_in_and_any_bit_changed_on_its_way_is_noticed() =>
+    public void Chunk_survives_a_round_trip_and_any_flipped_bit_is_noticed() =>
         Gen.Select(Gen.Byte.Array[0, 60], Gen.Int[0, 9], Gen.Long[0, 1L << 40], Gen.Long[1, 99]).Seeded().Sample((content, file, offset, term) =>
         {
             var frame = Frame.ChunkFor(content.Length, out var bytes);
@@ -92,7 +92,7 @@ public sealed class SnapshotFormatTests
     }
 
     [Fact]
-    public void The_pointer_to_the_rows_is_read_as_written_and_any_flipped_bit_is_damage()
+    public void Pointer_to_the_rows_reads_as_written_and_a_flipped_bit_is_damage()
     {
         var pointer = new StorePointer("store.12", 7, 3, RebuildPhase.CatchingUp, "the log was damaged at ß");
         var disk = new SimulatedDisk();

@@ -107,7 +107,7 @@ public sealed class SnapshotReceiverTests
     }
 
     [Fact]
-    public async Task A_newer_snapshot_takes_the_place_of_one_on_its_way_and_nothing_of_the_old_one_is_taken_any_more()
+    public async Task Newer_snapshot_replaces_one_under_way_whose_chunks_are_then_refused()
     {
         await BeginAsync(_manifest);
         await ChunkAsync(0, 0, 4);

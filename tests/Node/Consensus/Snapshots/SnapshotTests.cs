@@ -10,7 +10,7 @@ public sealed class SnapshotTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_follower_that_is_behind_the_leaders_log_is_sent_the_rows_and_goes_on_from_the_log()
+    public async Task Follower_behind_the_leaders_log_gets_a_snapshot_and_then_the_log()
     {
         await using var cluster = await TestCluster.StartAsync(3, Often);
         var leader = await cluster.LeaderAsync(Cancellation);
@@ -26,7 +26,7 @@ public sealed class SnapshotTests
     }
 
     [Fact]
-    public async Task A_new_follower_with_nothing_joins_by_a_snapshot_and_has_it_after_a_restart()
+    public async Task Empty_follower_joins_by_a_snapshot_and_keeps_it_over_a_restart()
     {
         await using var cluster = await TestCluster.StartAsync(3, Often);
         var leader = await cluster.LeaderAsync(Cancellation);
@@ -114,7 +114,7 @@ public sealed class SnapshotTests
     }
 
     [Fact]
-    public async Task A_log_damaged_before_its_end_is_set_aside_and_the_node_is_rebuilt_from_the_others()
+    public async Task Log_damaged_before_its_end_is_set_aside_and_the_node_is_rebuilt()
     {
         await using var cluster = await TestCluster.StartAsync(3);
         var (leader, hurt, revision) = await StopOneThatHasAllAsync(cluster);

@@ -28,7 +28,7 @@ public sealed class FollowerLogDefects
         Assert.Equal(AsTheLeaderSaid, await CrashWhileTruncatingAsync(await OurFollower.StartAsync((Survival)survival)));
 
     [Fact]
-    public async Task Defect_2_In_the_library_a_crash_while_truncating_gives_entries_the_payloads_of_later_ones() =>
+    public async Task Defect_2_In_the_library_a_crash_while_truncating_mixes_up_payloads() =>
         Assert.Equal(
             (string[])[.. AsTheLeaderSaid.Take(9), "new 13", "new 14", "new 15", "new 13", "new 14", "new 15"],
             await CrashWhileTruncatingAsync(await StockFollower.OpenAsync()));
@@ -46,7 +46,7 @@ public sealed class FollowerLogDefects
         Assert.Equal((ExitCode.Disk, null), await FailedSyncAsync(await OurFollower.StartAsync()));
 
     [Fact]
-    public async Task Defect_9_After_a_failed_flush_the_library_stays_up_and_never_takes_entries_again() =>
+    public async Task Defect_9_In_the_library_a_failed_flush_leaves_a_node_up_but_stuck() =>
         Assert.Equal((null, null), await FailedSyncAsync(await StockFollower.OpenAsync()));
 
     private static string[] AsTheLeaderSaid { get; } =

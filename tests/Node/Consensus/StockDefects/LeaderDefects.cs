@@ -18,7 +18,7 @@ public sealed class LeaderDefects
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Defect_4_Of_five_nodes_three_have_what_is_committed_also_when_one_takes_a_round_in_parts()
+    public async Task Defect_4_Commit_needs_three_of_five_when_one_takes_a_round_in_parts()
     {
         const int Proposals = 10;
         var brokenOff = 0;
@@ -85,11 +85,11 @@ public sealed class LeaderDefects
         Assert.Null(await AskDeposedAsync(nodes => nodes.Proof.AskAsync(Cancellation)));
 
     [Fact]
-    public async Task Defect_5_In_the_library_a_leader_that_was_deposed_unawares_hands_its_commit_index_to_a_follower() =>
+    public async Task Defect_5_In_the_library_a_deposed_leader_hands_out_its_commit_index() =>
         Assert.Equal(1, await AskDeposedAsync(nodes => Synchronize(nodes.Raft)));
 
     [Fact]
-    public async Task Defect_5_In_the_library_a_leader_that_was_deposed_unawares_passes_its_own_weak_barrier() =>
+    public async Task Defect_5_In_the_library_a_deposed_leader_passes_its_weak_barrier() =>
         Assert.Equal(1, await AskDeposedAsync(async nodes =>
         {
             await nodes.Raft.ApplyReadBarrierAsync(ReadBarrierType.Weak, Cancellation);
@@ -97,7 +97,7 @@ public sealed class LeaderDefects
         }));
 
     [Fact]
-    public async Task Defect_8_A_proposal_that_was_appended_is_unknown_and_one_that_was_not_is_refused() =>
+    public async Task Defect_8_Appended_proposal_is_unknown_and_any_other_is_refused() =>
         Assert.Equal(
             (nameof(Proposal.Unknown), nameof(Proposal.NotLeader)),
             await ProposeAndLoseAsync(async (nodes, cancellation) =>
@@ -115,7 +115,7 @@ public sealed class LeaderDefects
             }));
 
     [Fact]
-    public async Task Defect_8_A_proposal_that_a_later_leader_commits_within_the_patience_is_done()
+    public async Task Defect_8_Proposal_that_a_later_leader_commits_in_time_is_done()
     {
         await using var cluster = await ScriptedCluster.LeadAsync(3);
         cluster.Hold(Task.Delay(Timeout.Infinite, Cancellation));
@@ -125,7 +125,7 @@ public sealed class LeaderDefects
     }
 
     [Fact]
-    public async Task Defect_11_A_leader_that_steps_down_chooses_who_has_the_most_and_tells_it_to_stand() =>
+    public async Task Defect_11_Resigning_leader_tells_the_most_complete_node_to_stand() =>
         Assert.Equal("n3", await StepDownAsync(async nodes =>
         {
             var result = Assert.IsType<LeadershipResult.Done>(await nodes.HandOver.ToAnyAsync(Cancellation));

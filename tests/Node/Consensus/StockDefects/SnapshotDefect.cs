@@ -46,7 +46,7 @@ public sealed class SnapshotDefect
     }
 
     [Fact]
-    public async Task Defect_10_In_the_library_nothing_is_applied_while_a_snapshot_is_written()
+    public async Task Defect_10_In_the_library_writing_a_snapshot_stops_all_applying()
     {
         using var folder = new TemporaryFolder();
         await using var machine = new SlowToPersist(folder.Path);

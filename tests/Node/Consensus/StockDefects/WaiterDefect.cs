@@ -16,11 +16,11 @@ public sealed class WaiterDefect
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Defect_7_A_waiter_is_not_answered_by_the_entry_that_took_the_place_of_its_own() =>
+    public async Task Defect_7_Waiter_is_not_answered_by_the_entry_that_replaced_its_own() =>
         Assert.Equal(nameof(Proposal.Unknown), await ReplaceAsync(await Ours.StartAsync()));
 
     [Fact]
-    public async Task Defect_7_In_the_library_a_waiter_is_handed_the_entry_that_took_the_place_of_its_own() =>
+    public async Task Defect_7_In_the_library_a_waiter_gets_the_entry_that_replaced_its_own() =>
         Assert.Equal("done: another leader's", await ReplaceAsync(new Stock()));
 
     private static async Task<string> ReplaceAsync(ILeader leader)

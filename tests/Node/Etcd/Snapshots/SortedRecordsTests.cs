@@ -7,7 +7,7 @@ namespace RaftCluster.Tests.Node.Etcd.Snapshots;
 public sealed class SortedRecordsTests
 {
     [Fact]
-    public void Records_come_in_the_order_of_their_numbers_however_little_memory_there_is() => Gen
+    public void Records_come_in_numeric_order_however_little_memory_there_is() => Gen
         .Select(Gen.Select(Gen.Long[1, 50], Gen.Frequency((9, Gen.Int[1, 40]), (1, Gen.Int[1, 300_000]))).Array[0, 300], Gen.Int[1, 100_000])
         .Seeded().Sample((records, most) =>
         {
