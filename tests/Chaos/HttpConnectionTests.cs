@@ -45,7 +45,7 @@ public sealed class HttpConnectionTests : IDisposable
     }
 
     [Fact]
-    public async Task It_is_known_when_nothing_was_sent()
+    public async Task Connection_knows_when_nothing_was_sent()
     {
         _server.Stop();
 

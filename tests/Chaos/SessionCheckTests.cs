@@ -13,18 +13,18 @@ public sealed class SessionCheckTests
         Ops.Write("b", "3", 6, 7, revision: 9)));
 
     [Fact]
-    public void It_reads_its_own_writes() => Assert.NotEmpty(Judge(
+    public void Session_reads_its_own_writes() => Assert.NotEmpty(Judge(
         Ops.Write("a", "1", 0, 1, revision: 5), Ops.Read("a", null, 2, 3, revision: 4)));
 
     [Fact]
-    public void Its_reads_never_go_back()
+    public void Session_reads_never_go_back()
     {
         Assert.Single(Judge(Ops.Read("a", "1", 0, 1, revision: 5, row: 5), Ops.Read("b", "1", 2, 3, revision: 4, row: 1)));
         Assert.Single(Judge(Ops.Read("a", "1", 0, 1, revision: 5, row: 5), Ops.Read("a", "0", 2, 3, revision: 6, row: 4)));
     }
 
     [Fact]
-    public void Its_writes_come_after_what_it_saw() => Assert.Single(Judge(
+    public void Session_writes_come_after_what_it_saw() => Assert.Single(Judge(
         Ops.Read("a", "1", 0, 1, revision: 5, row: 5), Ops.Write("b", "2", 2, 3, revision: 5)));
 
     [Fact]

@@ -14,7 +14,7 @@ public sealed class BundleTests : IDisposable
     public void Dispose() => _folder.Dispose();
 
     [Fact]
-    public async Task It_holds_what_a_report_needs_and_says_so_and_no_secret()
+    public async Task Bundle_holds_what_a_report_needs_and_says_so_and_no_secret()
     {
         await using var node = await FakeNode.StartAsync();
         _ = node.On("GET", "/v1/cluster", 200, DoctorTests.View("n1", node.Url));

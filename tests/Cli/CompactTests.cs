@@ -11,7 +11,7 @@ public sealed class CompactTests
     [InlineData("compact --older 7d", """{"olderThan":"604800000ms"}""")]
     [InlineData("compact --older 7", """{"olderThan":"7000ms"}""", "--older 7 has no unit, so it is 7 seconds; days are written 7d.")]
     [InlineData("compact", """{"revision":40}""")]
-    public async Task It_says_what_stays(string line, string body, string advice = "")
+    public async Task Compact_says_what_stays(string line, string body, string advice = "")
     {
         await using var node = await FakeNode.StartAsync();
         _ = node.On("GET", "/v1/cluster", 200, DoctorTests.View("n1", node.Url));

@@ -25,7 +25,7 @@ public sealed class HelpTests
     }
 
     [Theory, MemberData(nameof(Commands))]
-    public void Its_examples_are_of_it_and_right(string path)
+    public void Examples_are_of_their_command_and_right(string path)
     {
         var examples = Examples.Of(path);
         Assert.NotNull(examples);
@@ -51,7 +51,7 @@ public sealed class HelpTests
     [InlineData("lock release", "raftctl lock release <name> [options]")]
     [InlineData("elect leader", "raftctl elect leader <name> [options]")]
     [InlineData("elect watch", "raftctl elect watch <name> [options]")]
-    public async Task Its_usage_has_its_own_arguments_alone(string path, string usage)
+    public async Task Command_usage_has_its_own_arguments_alone(string path, string usage)
     {
         var prompt = new Prompt();
         await prompt.RunAsync([.. path.Split(' '), "--help"]);

@@ -64,7 +64,7 @@ public sealed class RollingRestartTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task It_goes_on_where_it_was_stopped()
+    public async Task Restart_goes_on_where_it_was_stopped()
     {
         var prompt = Prompt();
 

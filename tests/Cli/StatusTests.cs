@@ -78,7 +78,7 @@ public sealed class StatusTests
     }
 
     [Fact]
-    public async Task It_can_be_read_in_80_columns_and_no_address_is_broken()
+    public async Task Status_can_be_read_in_80_columns_and_no_address_is_broken()
     {
         await using var one = await FakeNode.StartAsync();
         _ = one.On("GET", "/v1/cluster", 200, View("n1", "leader", 123_456_789, 123_456_789, "0123456789abcdef0123456789abcdef", "[]", revision: 98_765_432));

@@ -19,7 +19,7 @@ public sealed class WatchTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _node.DisposeAsync();
 
     [Fact]
-    public async Task It_prints_a_line_a_change()
+    public async Task Watch_prints_a_line_a_change()
     {
         _ = _node.On("GET", "/v1/changes?from=3&table=kv&prefix=a%2F&op=insert,delete", 200, Changes);
         var prompt = Prompt();

@@ -15,7 +15,7 @@ public sealed class BackupTests
     [InlineData(32)]
     [InlineData(33)]
     [InlineData(4096)]
-    public async Task It_is_the_same_in_pieces_of_any_size(int size)
+    public async Task Backup_is_the_same_in_pieces_of_any_size(int size)
     {
         var bytes = await BytesAsync();
         using var stream = new BackupStream();
@@ -31,7 +31,7 @@ public sealed class BackupTests
     }
 
     [Fact]
-    public async Task It_is_the_same_however_unevenly_it_comes()
+    public async Task Backup_is_the_same_however_unevenly_it_comes()
     {
         var bytes = await BytesAsync();
         for (var first = 0; first <= bytes.Length; first++)
@@ -92,7 +92,7 @@ public sealed class BackupTests
     [InlineData("http://n1:8001/", 7L, "/v1/snapshot?since=7")]
     [InlineData("http://gateway/clusters/a", null, "/clusters/a/v1/snapshot")]
     [InlineData("http://gateway/clusters/a/", 7L, "/clusters/a/v1/snapshot?since=7")]
-    public async Task It_is_asked_for_below_the_endpoints_path(string endpoint, long? since, string target)
+    public async Task Backup_is_asked_for_below_the_endpoints_path(string endpoint, long? since, string target)
     {
         var bytes = await BytesAsync();
         var script = new Script().Then(_ => Task.FromResult(new HttpResponseMessage { Content = new ByteArrayContent(bytes) }));

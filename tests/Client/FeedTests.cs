@@ -16,7 +16,7 @@ public sealed class FeedTests : IDisposable
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task It_goes_on_at_another_node_where_it_was_cut_off()
+    public async Task Feed_goes_on_at_another_node_where_it_was_cut_off()
     {
         _script.Answer(200, Change(5) + Change(7) + Change(8)[..20]).Refuse().Answer(200, Change(8) + Change(9));
 
@@ -63,7 +63,7 @@ public sealed class FeedTests : IDisposable
     }
 
     [Fact]
-    public async Task It_does_not_go_on_in_another_history()
+    public async Task Feed_does_not_go_on_in_another_history()
     {
         _script
             .Answer(200, Change(3), ("Raft-Session", "of epoch 1"))
@@ -132,7 +132,7 @@ public sealed class FeedTests : IDisposable
     }
 
     [Fact]
-    public async Task It_tries_on_without_an_end_unless_told_otherwise()
+    public async Task Feed_tries_on_without_an_end_unless_told_otherwise()
     {
         for (var attempt = 0; attempt < 30; attempt++)
         {
@@ -179,7 +179,7 @@ public sealed class FeedTests : IDisposable
     }
 
     [Fact]
-    public async Task Its_caller_can_end_it_while_it_waits()
+    public async Task Feeds_caller_can_end_it_while_it_waits()
     {
         using var stop = new CancellationTokenSource();
         _script.Then(_ => Task.FromResult(new HttpResponseMessage(HttpStatusCode.OK) { Content = new StreamContent(new Silence(Change(3))) }));

@@ -71,7 +71,7 @@ public sealed class GatherTests : IDisposable
     }
 
     [Fact]
-    public async Task One_that_is_refused_is_refused_alone_and_one_that_is_absent_is_so()
+    public async Task Put_that_is_refused_is_refused_alone_and_one_that_is_absent_is_so()
     {
         using var client = Client(Blocked(
             """{"revision":9,"items":[{"status":201,"revision":8,"version":1},{"status":507,"problem":{"code":"disk-full","outcome":"not-applied","retryable":true}},{"status":200,"revision":9,"deleted":false},{"status":200,"replayed":true,"revision":9,"deleted":true}]}""",
@@ -105,7 +105,7 @@ public sealed class GatherTests : IDisposable
     }
 
     [Fact]
-    public async Task One_whose_outcome_a_node_does_not_know_is_sent_again_alone_of_all()
+    public async Task Put_whose_outcome_a_node_does_not_know_is_sent_again_alone_of_all()
     {
         using var client = Client(_script
             .Json(200, """{"revision":9,"items":[{"status":504,"problem":{"code":"commit-timeout","outcome":"unknown","retryable":true}}]}""")
@@ -193,7 +193,7 @@ public sealed class GatherTests : IDisposable
     }
 
     [Fact]
-    public async Task One_that_its_caller_cancels_while_it_waits_is_not_sent()
+    public async Task Put_that_its_caller_cancels_while_it_waits_is_not_sent()
     {
         using var client = Client(Blocked("""{"revision":9,"items":[{"status":201,"revision":9,"version":1}]}""", out var gate));
         using var left = new CancellationTokenSource();

@@ -39,7 +39,7 @@ public sealed class DashboardTests
     }
 
     [Fact]
-    public void They_ask_for_metrics_that_there_are_of_the_cluster_that_was_chosen()
+    public void Dashboards_ask_for_real_metrics_of_the_chosen_cluster()
     {
         var queries = Dashboards.Queries().ToList();
         Assert.True(queries.Count > 100, $"{queries.Count} queries");

@@ -18,7 +18,7 @@ public sealed partial class ServiceTests
     private static string[] Settings => [.. File.ReadAllLines(Path.Combine(Folder, "node.env")).Where(line => AnySetting().IsMatch(line))];
 
     [Fact]
-    public void It_is_not_started_again_after_what_somebody_must_look_at()
+    public void Service_is_not_started_again_after_what_somebody_must_look_at()
     {
         // As raftctl's up has it; after a failed disk too, for what the kernel shows then may never have been written.
         var hopeless = Enumerable.Range(1, 20).Where(ProcessEnd.IsHopeless).Append(ExitCode.Disk).Append(ExitCode.JoinRefused).Order();

@@ -227,6 +227,7 @@ public sealed class ClientTests(SharedCluster shared) : SharedClusterTests(share
                 Assert.True(counted.Succeeded);
                 keys.Add(made.Key);
                 Interlocked.Increment(ref done);
+                await Cluster.GiveWayAsync();
             }
 
             return keys;

@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using System.Text;
 using RaftCluster.Chaos.Faults;
 using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.EndToEnd.Writing;
@@ -105,13 +106,14 @@ public sealed class DiskReserveTests : ClusterTests
         await Cluster.SameStateAsync(ledger.Newest.Revision, _bound);
         foreach (var node in Cluster.Nodes)
         {
-            foreach (var entry in ledger.Entries.Where(entry => entry.Result is not WriteResult.Unknown))
+            var settled = ledger.Entries.Where(entry => entry.Result is not WriteResult.Unknown);
+            await Parallel.ForEachAsync(settled, new ParallelOptions { MaxDegreeOfParallelism = Clients }, async (entry, _) =>
             {
                 var answer = await node.Client.GetAsync(entry.Key, ("Raft-Consistency", "local"));
                 var there = entry.Result is WriteResult.Acknowledged && !gone.Contains(entry.Key);
                 Assert.True(answer.Status == (there ? 200 : 404), $"{node.Id}, {entry.Key}: {entry.Result}, but {answer.Status}");
-                Assert.True(!there || answer.Text == entry.Value, $"{node.Id}, {entry.Key} has another value");
-            }
+                Assert.True(!there || Ascii.Equals(answer.Body, entry.Value), $"{node.Id}, {entry.Key} has another value");
+            });
         }
     }
 

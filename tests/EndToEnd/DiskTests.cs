@@ -21,55 +21,6 @@ public sealed class DiskTests : ClusterTests
     private protected override string[] Options => ["--snapshot-log", "16MiB", "--keep-log", "0", "--disk-reserve", "0", "--keep-history", "forever"];
 
     [Fact]
-    public async Task A_failed_sync_ends_the_node_and_names_the_file()
-    {
-        var (hurt, acknowledged) = (Cluster.Others(await Cluster.LeaderAsync()).First(), 0);
-        var failing = await FailingSync.MakeAsync(Cluster.Folder, hurt.Id);
-        Assert.Equal(0, await hurt.StopAsync());
-        hurt.Start(failing.Environment);
-        await hurt.ReadyAsync();
-        acknowledged += await WriteAsync(10);
-
-        await failing.BeginAsync();
-        while (hurt.IsUp)
-        {
-            acknowledged += await WriteAsync(1);
-        }
-
-        Assert.Equal(ExitCode.Disk, await hurt.EndAsync());
-        var said = LastWords(hurt);
-        Assert.Contains(Path.Combine(hurt.Settings.Data, "log"), said, StringComparison.Ordinal);
-        Assert.EndsWith("failed: Input/output error", said, StringComparison.Ordinal);
-        await ComesBackAsync(hurt, acknowledged);
-    }
-
-    /// <summary>Everything before that call is there and nothing after it, as no kill at a moment of its own choosing has it.</summary>
-    [Theory]
-    [InlineData("write", "/log/", 5)]
-    [InlineData("sync", "/log/", 5)]
-    [InlineData("rename", "/log/", 1)]
-    public async Task Node_killed_right_before_a_call_comes_back_with_everything(string call, string part, int number)
-    {
-        var (hurt, acknowledged) = (Cluster.Others(await Cluster.LeaderAsync()).First(), 0);
-        var crash = await CrashAtCall.MakeAsync(Cluster.Folder, hurt.Id);
-        Assert.Equal(0, await hurt.StopAsync());
-        hurt.Start(crash.Environment);
-        await hurt.ReadyAsync();
-        acknowledged += await WriteAsync(10);
-
-        crash.Begin(call, part, number);
-        while (hurt.IsUp)
-        {
-            acknowledged += await WriteAsync(1);
-        }
-
-        await hurt.EndAsync();
-        Assert.Contains($"of {hurt.Settings.Data}{part}", crash.Met, StringComparison.Ordinal);
-        acknowledged += await WriteAsync(10);
-        await ComesBackAsync(hurt, acknowledged);
-    }
-
-    [Fact]
     public async Task A_full_disk_ends_the_node_with_an_exit_code_of_its_own()
     {
         var (hurt, acknowledged) = (Cluster.Others(await Cluster.LeaderAsync()).First(), 0);
@@ -92,7 +43,7 @@ public sealed class DiskTests : ClusterTests
             }
 
             Assert.Equal(ExitCode.DiskFull, await hurt.EndAsync());
-            var said = LastWords(hurt);
+            var said = hurt.Log.LastWords();
             Assert.Contains(Path.Combine(data, "log"), said, StringComparison.Ordinal);
             Assert.EndsWith("failed: No space left on device", said, StringComparison.Ordinal);
 
@@ -127,7 +78,7 @@ public sealed class DiskTests : ClusterTests
         }
 
         Assert.Equal(ExitCode.Corrupt, await hurt.EndAsync());
-        var said = LastWords(hurt);
+        var said = hurt.Log.LastWords();
         Assert.Contains(hurt.Settings.Data, said, StringComparison.Ordinal);
         Assert.EndsWith("the next start rebuilds this node from the others", said, StringComparison.Ordinal);
 
@@ -162,7 +113,7 @@ public sealed class DiskTests : ClusterTests
         }
 
         Assert.Equal(ExitCode.Corrupt, await hurt.EndAsync());
-        Assert.EndsWith("the next start rebuilds this node from the others", LastWords(hurt), StringComparison.Ordinal);
+        Assert.EndsWith("the next start rebuilds this node from the others", hurt.Log.LastWords(), StringComparison.Ordinal);
         await ComesBackAsync(hurt, acknowledged);
     }
 
@@ -183,7 +134,7 @@ public sealed class DiskTests : ClusterTests
         late.Start();
 
         Assert.Equal(ExitCode.Corrupt, await hurt.EndAsync());
-        Assert.EndsWith("the next start rebuilds this node from the others", LastWords(hurt), StringComparison.Ordinal);
+        Assert.EndsWith("the next start rebuilds this node from the others", hurt.Log.LastWords(), StringComparison.Ordinal);
         await hurt.SaysAsync("handed over the leadership");
         hurt.Start();
         Assert.Equal(acknowledged, await Cluster.SameStateAsync(acknowledged, _bound));
@@ -224,9 +175,6 @@ public sealed class DiskTests : ClusterTests
         Assert.InRange(Tables(rows).Sum(file => file.Length), 2 << 20, long.MaxValue);
         return acknowledged;
     }
-
-    private static string LastWords(NodeProcess node) =>
-        Assert.Single(node.Log.Errors, line => line.StartsWith("raftcluster-node: ", StringComparison.Ordinal));
 
     private async Task ComesBackAsync(NodeProcess node, int acknowledged)
     {

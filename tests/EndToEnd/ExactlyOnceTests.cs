@@ -5,7 +5,7 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>A keyed write is sent until somebody knows what became of it, over leaders that die, and is done once.</summary>
-public sealed class ExactlyOnceTests : ClusterTests
+public sealed class ExactlyOnceTests(SharedCluster shared) : SharedClusterTests(shared)
 {
     private const int Clients = 4;
     private const int Rounds = 3;
@@ -21,6 +21,7 @@ public sealed class ExactlyOnceTests : ClusterTests
             {
                 replays += await AddAsync($"{client}/{at}") ? 1 : 0;
                 Interlocked.Increment(ref done);
+                await Cluster.GiveWayAsync();
             }
         })).ToArray();
 
@@ -51,6 +52,7 @@ public sealed class ExactlyOnceTests : ClusterTests
                 Assert.Equal(1, Assert.IsType<PutResult.Written>(result).Version);
                 Interlocked.Add(ref replays, result.Replayed ? 1 : 0);
                 Interlocked.Increment(ref done);
+                await Cluster.GiveWayAsync();
             }
         })).ToArray();
 

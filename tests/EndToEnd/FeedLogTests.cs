@@ -34,6 +34,7 @@ public sealed class FeedLogTests : ClusterTests
             {
                 await WriteAsync(client, number, i);
                 Interlocked.Increment(ref done);
+                await Cluster.GiveWayAsync();
             }
         })).ToArray();
         var (whole, late) = (new Consumer(from: 1), new Consumer(from: 0));

@@ -7,7 +7,7 @@ namespace RaftCluster.Tests.EndToEnd;
 public sealed class LeadershipTests : ClusterTests
 {
     [Fact]
-    public async Task It_is_handed_over_from_node_to_node_under_load()
+    public async Task Leadership_is_handed_over_from_node_to_node_under_load()
     {
         var ledger = new Ledger();
         await using (var writers = Writers.Start(Cluster, ledger, "w", count: 8))

@@ -8,7 +8,7 @@ namespace RaftCluster.Tests.EndToEnd;
 public sealed class NamedNodesTests
 {
     [Fact]
-    public async Task They_begin_a_cluster_grow_it_and_replace_its_leader()
+    public async Task Named_nodes_begin_a_cluster_grow_it_and_replace_its_leader()
     {
         var name = Dns.GetHostName().ToLowerInvariant();
         Assert.SkipUnless(await LeadsHereAsync(name), $"this machine's name, {name}, does not lead to 127.0.0.1");

@@ -6,7 +6,7 @@ using ExitCode = RaftCluster.Node.ExitCode;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary><c>raftctl rolling-restart</c>, as built, against a cluster that is written to.</summary>
-public sealed class RollingRestartTests : ClusterTests
+public sealed class RollingRestartTests(SharedCluster shared) : SharedClusterTests(shared)
 {
     [Fact]
     public async Task Three_nodes_are_restarted_under_load_and_no_acknowledged_write_is_lost()
@@ -43,7 +43,7 @@ public sealed class RollingRestartTests : ClusterTests
     }
 
     [Fact]
-    public async Task It_stops_at_a_node_that_is_down_and_goes_on_when_that_is_back()
+    public async Task Restart_stops_at_a_node_that_is_down_and_goes_on_when_that_is_back()
     {
         var leader = await Cluster.LeaderAsync();
         var others = Cluster.Others(leader).ToArray();

@@ -7,7 +7,7 @@ namespace RaftCluster.Tests.EndToEnd;
 public sealed class StateVersionTests : ClusterTests
 {
     [Fact]
-    public async Task It_keeps_its_place_in_a_batch_and_who_joins_later_knows()
+    public async Task First_newer_entry_keeps_its_place_in_a_batch_and_joiners_know_of_it()
     {
         var node = Cluster.Nodes[1];
         Assert.Equal(2, await VersionAsync(node));

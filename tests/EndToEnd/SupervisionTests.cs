@@ -14,7 +14,7 @@ public sealed class SupervisionTests(SharedCluster shared) : SharedClusterTests(
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task It_is_ready_when_it_serves_gives_signs_of_life_and_says_that_it_stops()
+    public async Task Node_reports_readiness_signs_of_life_and_its_stop()
     {
         var one = Cluster.Nodes[0];
         await one.StopAsync();

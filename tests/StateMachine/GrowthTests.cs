@@ -56,6 +56,6 @@ public sealed class GrowthTests
     }
 
     [Fact]
-    public void It_is_asked_before_a_frame_is_put_around() => Assert.Throws<InvariantException>(() => Growth.IsIn(
+    public void Growth_is_asked_before_a_frame_is_put_around() => Assert.Throws<InvariantException>(() => Growth.IsIn(
         EntryCodec.EncodeFramed(null, [], EntryCodec.EncodeTransaction(new Command.Delete("kv", _key, Precondition.None)))));
 }

@@ -84,7 +84,7 @@ public abstract class IdempotencyConformance : IDisposable
     }
 
     [Fact]
-    public void It_is_forgotten_by_the_logs_time()
+    public void Outcome_is_forgotten_by_the_logs_time()
     {
         var transaction = Keyed("k", Put("a"), keepForMs: 10);
         Store.DoEncoded(transaction);

@@ -12,8 +12,8 @@ namespace RaftCluster.Tests.StateMachine;
 /// <summary>The plainest transaction: it changes a copy of all rows, and its changes are what is different afterwards.</summary>
 internal sealed partial class ModelTransaction
 {
-    private readonly SortedDictionary<(string Table, string Key), Row> _before;
-    private readonly SortedDictionary<(string Table, string Key), Row> _rows;
+    private readonly Dictionary<(string Table, string Key), Row> _before;
+    private readonly Dictionary<(string Table, string Key), Row> _rows;
     private readonly List<(string Table, string Key)> _touched = [];
     private readonly long _revision;
     private readonly long _time;
@@ -24,18 +24,8 @@ internal sealed partial class ModelTransaction
 
     public ModelTransaction(IEnumerable<(string Table, Row Row)> rows, long revision, long time, long term)
     {
-        _before = new(Comparer<(string Table, string Key)>.Create(static (left, right) =>
-            (string.CompareOrdinal(left.Table, right.Table), string.CompareOrdinal(left.Key, right.Key)) switch
-            {
-                (0, var keys) => keys,
-                (var tables, _) => tables,
-            }));
-        foreach (var (table, row) in rows)
-        {
-            _before.Add((table, Hex(row.Key)), row);
-        }
-
-        _rows = new(_before, _before.Comparer);
+        _before = rows.ToDictionary(at => (at.Table, Hex(at.Row.Key)), at => at.Row);
+        _rows = new(_before);
         _revision = revision;
         _time = time;
         _term = term;
@@ -131,6 +121,7 @@ internal sealed partial class ModelTransaction
         .Where(at => at.Key.Table == table
             && at.Value.Key.Span.SequenceCompareTo(start.Span) >= 0
             && (end.IsEmpty || at.Value.Key.Span.SequenceCompareTo(end.Span) < 0))
+        .OrderBy(at => at.Key.Key, StringComparer.Ordinal)
         .Select(at => at.Value)];
 
     /// <summary>All nested conditions are decided before anything is done.</summary>

@@ -16,7 +16,7 @@ public sealed class StoreUpgradeTests : IDisposable
     public void Dispose() => _folder.Dispose();
 
     [Fact]
-    public void It_is_upgraded_when_it_is_opened_and_goes_on()
+    public void Old_store_is_upgraded_when_it_is_opened_and_goes_on()
     {
         MakeFormat1(Old);
         AppliedPosition position;
@@ -37,7 +37,7 @@ public sealed class StoreUpgradeTests : IDisposable
     }
 
     [Fact]
-    public void It_has_the_history_of_a_store_that_was_always_new()
+    public void Upgraded_store_has_the_history_of_a_store_that_was_always_new()
     {
         MakeFormat1(Old);
         using var upgraded = RowStore.Open(Old);

@@ -53,7 +53,7 @@ public sealed class NodeShimTests : IDisposable
     [InlineData("DataSync", 2, "linked", "fdatasync of {0}/log/new", "ab")]
     [InlineData("DataSync, PositionedWrite", 2, "linked", "fdatasync of {0}/log/new", "a")]
     [InlineData("Rename", 1, "linked", "rename of log/named", "abc")]
-    public async Task It_ends_a_process_right_before_a_call(string calls, int number, string how, string met, string content)
+    public async Task Shim_ends_a_process_right_before_a_call(string calls, int number, string how, string met, string content)
     {
         var environment = await PrepareAsync();
         NodeShim.EndBefore(_folder, Node, Enum.Parse<DiskCalls>(calls), "log/", number);

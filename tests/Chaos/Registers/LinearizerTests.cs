@@ -54,7 +54,7 @@ public sealed class LinearizerTests
         [.. Enumerable.Range(1, 70).Select(at => Write(at, at, Never)), Read(0, 100, 101)]));
 
     [Fact]
-    public void It_answers_as_trying_every_order_does() => Any.Array[1, 6].Seeded().Sample(
+    public void Linearizer_answers_as_trying_every_order_does() => Any.Array[1, 6].Seeded().Sample(
         steps => Assert.Equal(IsSoundByTryingAll(steps), Linearizer.Judge(steps) is Linearity.Sound),
         iter: 20_000);
 

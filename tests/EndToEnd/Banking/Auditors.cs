@@ -34,6 +34,7 @@ internal sealed class Auditors : Crowd
         var visit = new Visit();
         for (var i = number; !IsOver; i++)
         {
+            await _cluster.GiveWayAsync();
             var way = Ways[i % Ways.Count];
             // Once through all ways with each node.
             var at = i / Ways.Count;

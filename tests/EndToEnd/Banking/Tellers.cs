@@ -27,6 +27,7 @@ internal sealed class Tellers(TestCluster cluster) : Crowd
         var random = new Random(number);
         for (var i = 0; !IsOver; i++)
         {
+            await cluster.GiveWayAsync();
             var (first, id) = (number + i, $"{number}-{i}");
             var from = new Account(random.Next(Account.Count));
             var to = new Account((from.Number + 1 + random.Next(Account.Count - 1)) % Account.Count);

@@ -1,3 +1,5 @@
+using RaftCluster.Tests.EndToEnd.Writing;
+
 namespace RaftCluster.Tests.EndToEnd.Cluster;
 
 /// <summary>Nodes as processes of their own, on free loopback ports, with data below one folder that goes with them.</summary>
@@ -12,6 +14,7 @@ internal sealed class TestCluster : IAsyncDisposable
     private readonly List<NodeProcess> _former = [];
 
     private int _made;
+    private volatile Task _ready = Task.CompletedTask;
 
     private TestCluster(string folder, NodeProcess[] nodes)
     {
@@ -25,6 +28,9 @@ internal sealed class TestCluster : IAsyncDisposable
 
     /// <summary>All nodes: n1, n2, ….</summary>
     public IReadOnlyList<NodeProcess> Nodes { get; private set; }
+
+    /// <summary>The writes of all tests that share this cluster and count its revisions.</summary>
+    public Ledger Ledger { get; } = new();
 
     /// <summary>Those that run and are not paused.</summary>
     public IEnumerable<NodeProcess> Awake => Nodes.Where(node => node.IsAwake);
@@ -138,13 +144,13 @@ internal sealed class TestCluster : IAsyncDisposable
     }
 
     /// <summary>Waits until every node is ready.</summary>
-    public async Task ReadyAsync()
-    {
-        foreach (var node in Nodes)
-        {
-            await node.ReadyAsync();
-        }
-    }
+    public Task ReadyAsync() => _ready = EachReadyAsync();
+
+    /// <summary>
+    /// A client in the background calls this between its requests. It then trickles while the test waits in <see cref="ReadyAsync"/>, and
+    /// leaves the processors to the nodes that start. Kills and elections meet its full speed.
+    /// </summary>
+    public Task GiveWayAsync() => _ready.IsCompleted ? Task.CompletedTask : Task.WhenAny(_ready, Task.Delay(250, CancellationToken.None));
 
     /// <summary>Waits until a node leads, and a majority follows it in its term.</summary>
     public Task<NodeProcess> LeaderAsync() => Eventually.HasAsync(
@@ -204,6 +210,14 @@ internal sealed class TestCluster : IAsyncDisposable
         }
 
         Directory.Delete(Folder, recursive: true);
+    }
+
+    private async Task EachReadyAsync()
+    {
+        foreach (var node in Nodes)
+        {
+            await node.ReadyAsync();
+        }
     }
 
     private static TestCluster Make(int count, string[] options)

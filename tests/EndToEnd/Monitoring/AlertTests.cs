@@ -3,7 +3,7 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 namespace RaftCluster.Tests.EndToEnd.Monitoring;
 
 /// <summary>Faults put into a real cluster make the alerts fire that are meant for them, and mended they clear.</summary>
-public sealed class AlertTests : ClusterTests
+public sealed class AlertTests : PrometheusTests
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
@@ -46,7 +46,7 @@ public sealed class AlertTests : ClusterTests
 }
 
 /// <summary>Nodes whose disks are below the reserve and whose backups fail.</summary>
-public sealed class DiskAndBackupAlertTests : ClusterTests
+public sealed class DiskAndBackupAlertTests : PrometheusTests
 {
     private protected override int Count => 1;
 
@@ -54,7 +54,7 @@ public sealed class DiskAndBackupAlertTests : ClusterTests
     private protected override string[] Options => ["--disk-reserve", "1024GiB", "--backup-folder", "/dev/null/backups", "--backup-every", "1h"];
 
     [Fact]
-    public async Task They_are_told()
+    public async Task Disk_and_backup_alerts_are_told()
     {
         Assert.SkipUnless(new DriveInfo(Cluster.Folder).AvailableFreeSpace < 1L << 40, "needs a disk with less than 1 TiB free");
         await using var prometheus = await PrometheusServer.StartAsync(Cluster.Authorities);

@@ -4,7 +4,7 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 namespace RaftCluster.Tests.EndToEnd.Monitoring;
 
 /// <summary>Every query of every dashboard, asked of a real Prometheus about a real cluster that does a bit of everything.</summary>
-public sealed class DashboardQueryTests : ClusterTests
+public sealed class DashboardQueryTests : PrometheusTests
 {
     /// <summary>What shows nothing in this cluster, each with why.</summary>
     private static readonly Dictionary<string, string> _empty = new(StringComparer.Ordinal)
@@ -22,9 +22,9 @@ public sealed class DashboardQueryTests : ClusterTests
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    private readonly DirectoryInfo _backups = Directory.CreateTempSubdirectory("raft-backups-");
+    private readonly Lazy<DirectoryInfo> _backups = new(() => Directory.CreateTempSubdirectory("raft-backups-"));
 
-    private protected override string[] Options => ["--backup-folder", _backups.FullName];
+    private protected override string[] Options => ["--backup-folder", _backups.Value.FullName];
 
     [Fact]
     public async Task Each_has_a_result_or_a_reason_for_none()
@@ -58,7 +58,7 @@ public sealed class DashboardQueryTests : ClusterTests
         {
             await stop.CancelAsync();
             await working;
-            _backups.Delete(recursive: true);
+            _backups.Value.Delete(recursive: true);
         }
 
         TestContext.Current.TestOutputHelper?.WriteLine($"{Dashboards.Queries().Count()} queries");

@@ -54,11 +54,14 @@ internal sealed partial class PrometheusServer : IAsyncDisposable
     /// <summary>Where its own pages are.</summary>
     public Uri Url => _http.BaseAddress!;
 
+    /// <summary>Skips the test where none is installed.</summary>
+    public static void Require() => Assert.SkipUnless(PrometheusTools.Has("prometheus"), "needs Prometheus, of Debian's package prometheus");
+
     /// <summary>Starts it, and waits until it has scraped every node; skips the test where none is installed.</summary>
     /// <param name="nodes">Where each answers: host and port.</param>
     public static async Task<PrometheusServer> StartAsync(IReadOnlyList<string> nodes)
     {
-        Assert.SkipUnless(PrometheusTools.Has("prometheus"), "needs Prometheus, of Debian's package prometheus");
+        Require();
         var server = new PrometheusServer(nodes);
         await Eventually.HoldsAsync(
             "Prometheus has scraped every node",

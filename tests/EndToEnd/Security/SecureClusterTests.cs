@@ -190,6 +190,9 @@ public sealed class SecureClusterTests : IAsyncLifetime
                 {
                     // Not this way, or not now.
                 }
+
+                // Half of the ways fail at once, and the node that starts needs the processors.
+                await Task.Delay(20, Cancellation);
             }
         }
 

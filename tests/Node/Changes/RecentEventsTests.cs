@@ -45,7 +45,7 @@ public sealed class RecentEventsTests
     }
 
     [Fact]
-    public void It_begins_anew_where_it_is_told_to()
+    public void Buffer_begins_anew_where_it_is_told_to()
     {
         var recent = new RecentEvents(most: 1_000);
         recent.Add(1, null);

@@ -16,7 +16,7 @@ public sealed class DataFolderTests : IDisposable
     public void Dispose() => _temporary.Dispose();
 
     [Fact]
-    public void It_is_made_and_opens_again_for_its_own_node()
+    public void Folder_is_made_and_opens_again_for_its_own_node()
     {
         Assert.Null(DataFolder.Open(Data, out var made));
         Assert.True(made!.IsNew);

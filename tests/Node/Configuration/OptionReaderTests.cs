@@ -75,7 +75,7 @@ public sealed class OptionReaderTests
     }
 
     [Fact]
-    public void It_listens_where_others_are_told_or_elsewhere()
+    public void Node_listens_where_others_are_told_or_elsewhere()
     {
         var told = Sound(["--node", "n1", "--data", "d"]);
         Assert.Equal(("127.0.0.1:8001", "127.0.0.1:7001"), (told.HttpEndPoint.ToString(), told.PeerEndPoint.ToString()));

@@ -11,7 +11,7 @@ public sealed class ApplyLoopTests
     private const string PoolThread = ".NET TP Worker";
 
     [Fact]
-    public async Task One_that_is_closed_ends_with_the_entry_it_is_at()
+    public async Task Loop_that_is_closed_ends_with_the_entry_it_is_at()
     {
         using var folder = new TemporaryFolder();
         await using var log = SegmentedLog.Open(folder.Path, new SegmentedLogOptions { SegmentBytes = 1 << 20 });
@@ -79,7 +79,7 @@ public sealed class ApplyLoopTests
     }
 
     [Fact]
-    public async Task One_that_falls_behind_catches_up_like_anything_else()
+    public async Task Follower_that_falls_behind_catches_up_like_anything_else()
     {
         await using var follower = new Follower();
         follower.Commit(17);

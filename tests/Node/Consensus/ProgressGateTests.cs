@@ -42,7 +42,7 @@ public sealed class ProgressGateTests
     }
 
     [Fact]
-    public async Task Those_who_gave_up_are_forgotten_though_their_number_never_comes()
+    public async Task Waiters_who_gave_up_are_forgotten_though_their_number_never_comes()
     {
         var gate = new ProgressGate(0);
         var patient = gate.WaitAsync(1, Cancellation).AsTask();

@@ -29,7 +29,7 @@ public sealed class SharedRoundTests
     }
 
     [Fact]
-    public async Task It_begins_again_after_a_rest_and_passes_on_that_there_was_no_proof()
+    public async Task Round_begins_again_after_a_rest_and_passes_on_that_there_was_no_proof()
     {
         var answers = new Queue<long?>([null, 7]);
         var shared = new SharedRound(() => Task.FromResult(answers.Dequeue()));

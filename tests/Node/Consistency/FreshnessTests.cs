@@ -9,7 +9,7 @@ public sealed class FreshnessTests
     public void Staleness_is_unknown_before_the_first_read_index() => Assert.Null(new Freshness(new TestClock()).Staleness);
 
     [Fact]
-    public void It_counts_from_when_the_newest_proof_began()
+    public void Freshness_counts_from_when_the_newest_proof_began()
     {
         var clock = new TestClock();
         var freshness = new Freshness(clock);

@@ -14,7 +14,7 @@ public sealed class SessionTokenTests
     [InlineData(0x0123456789abcdef, 1, 0, "AQEjRWeJq83vAAAAAQAAAAAAAAAAKsJ8xS8d")]
     [InlineData(0x0123456789abcdef, 1, 18342, "AQEjRWeJq83vAAAAAQAAAAAAAEemFs86Sy8Q")]
     [InlineData(ulong.MaxValue, int.MaxValue, long.MaxValue, "Af__________f____3__________2vogwXWd")]
-    public void It_is_written_as_ever(ulong cluster, int epoch, long revision, string text)
+    public void Token_is_written_as_ever(ulong cluster, int epoch, long revision, string text)
     {
         var token = new SessionToken(cluster, epoch, revision);
 

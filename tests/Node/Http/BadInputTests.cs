@@ -101,7 +101,7 @@ public sealed class BadInputTests
 
     [Theory]
     [MemberData(nameof(Malformed))]
-    public async Task It_is_refused_by_name_and_nothing_changes(string verb, string target, string[] headers, string field)
+    public async Task Bad_input_is_refused_by_name_and_nothing_changes(string verb, string target, string[] headers, string field)
     {
         await using var node = await TestNode.LeaderAsync();
         await node.PutAsync("a", "kept");

@@ -43,7 +43,7 @@ public sealed class BrowserGuardTests
 
     [Theory]
     [MemberData(nameof(Requests))]
-    public async Task It_is_told_by_what_browsers_say(string verb, string headers, bool isAnswered)
+    public async Task Browser_is_told_by_what_browsers_say(string verb, string headers, bool isAnswered)
     {
         await using var node = await TestNode.LeaderAsync(options => options with { HttpHosts = ["proxy.example.com"] });
         node.Consensus.Joined.Add(node.Self with { Id = "n2", Url = new Uri("http://n1.example.com:8001") });

@@ -28,7 +28,7 @@ public sealed class FeedCursorTests
     };
 
     [Theory, MemberData(nameof(Cursors))]
-    public void It_is_read_in_its_own_history_alone(History history, string cursor, long? next)
+    public void Cursor_is_read_in_its_own_history_alone(History history, string cursor, long? next)
     {
         var headers = new HeaderDictionary { [HeaderNames.LastEventId] = cursor };
         Assert.Null(QueryParameters.Read("", out var query));

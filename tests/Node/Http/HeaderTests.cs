@@ -33,7 +33,7 @@ public sealed class HeaderTests
 
     [Theory]
     [MemberData(nameof(Requests))]
-    public async Task They_are_on_every_answer(string verb, string target, int status)
+    public async Task Headers_are_on_every_answer(string verb, string target, int status)
     {
         await using var node = await TestNode.LeaderAsync();
         await node.PutAsync("a", "v");
@@ -47,7 +47,7 @@ public sealed class HeaderTests
     }
 
     [Fact]
-    public async Task They_follow_a_change_of_leader()
+    public async Task Headers_follow_a_change_of_leader()
     {
         var (leader, follower) = await TestNode.PairAsync();
         await using var first = leader;

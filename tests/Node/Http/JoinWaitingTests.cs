@@ -9,7 +9,7 @@ namespace RaftCluster.Tests.Node.Http;
 public sealed class JoinWaitingTests
 {
     [Fact]
-    public async Task It_lives_is_not_ready_and_sends_clients_elsewhere()
+    public async Task Joining_node_lives_is_not_ready_and_sends_clients_elsewhere()
     {
         var self = TestNode.Members(1)[0];
         var options = new NodeOptions { Node = "n4", Data = "unused", Http = self.Url, Peer = self.Peer, Members = [], ClusterId = 1 };

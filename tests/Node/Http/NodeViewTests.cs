@@ -9,7 +9,7 @@ namespace RaftCluster.Tests.Node.Http;
 public sealed class NodeViewTests
 {
     [Fact]
-    public async Task It_tells_its_settings_and_how_far_back_it_remembers()
+    public async Task Node_tells_its_settings_and_how_far_back_it_remembers()
     {
         await using var node = await TestNode.LeaderAsync(options => options with
         {

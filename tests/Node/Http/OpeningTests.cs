@@ -25,7 +25,7 @@ public sealed class OpeningTests
 
     [Theory]
     [MemberData(nameof(Begins))]
-    public async Task They_are_told_apart_byte_by_byte_and_at_once(string begin, string? speech)
+    public async Task Protocols_are_told_apart_byte_by_byte_and_at_once(string begin, string? speech)
     {
         foreach (var step in new[] { 1, 5, 100 })
         {

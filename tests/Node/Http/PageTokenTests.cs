@@ -9,7 +9,7 @@ public sealed class PageTokenTests
         Gen.Long[0, long.MaxValue], Gen.ULong, Gen.Byte.Array[1, 1024], (revision, query, key) => new PageToken(revision, query, key));
 
     [Fact]
-    public void It_is_written_as_ever()
+    public void Token_is_written_as_ever()
     {
         var text = new PageToken(18342, 0x0123456789abcdef, "a/1"u8.ToArray()).ToString();
 

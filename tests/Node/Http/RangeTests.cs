@@ -32,7 +32,7 @@ public sealed class RangeTests
 
     [Theory]
     [MemberData(nameof(Queries))]
-    public async Task It_holds_the_rows_that_are_meant(string query, string keys)
+    public async Task Range_holds_the_rows_that_are_meant(string query, string keys)
     {
         await using var node = await FiveRowsAsync();
 

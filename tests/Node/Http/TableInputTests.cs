@@ -83,7 +83,7 @@ public sealed class TableInputTests
 
     [Theory]
     [MemberData(nameof(Malformed))]
-    public async Task It_is_refused_by_name_and_nothing_changes(string verb, string target, string body, string field)
+    public async Task Bad_input_is_refused_by_name_and_nothing_changes(string verb, string target, string body, string field)
     {
         await using var node = await OneTableAsync();
         var before = node.Store.Applied;

@@ -19,7 +19,7 @@ public sealed class TransactionReadTests
 
     [Theory]
     [MemberData(nameof(Reads))]
-    public async Task It_says_the_same_as_through_the_log(string transaction, string header)
+    public async Task Read_says_the_same_as_through_the_log(string transaction, string header)
     {
         var (leader, follower) = await TestNode.PairAsync();
         await using var first = leader;
@@ -61,7 +61,7 @@ public sealed class TransactionReadTests
     }
 
     [Fact]
-    public async Task It_shows_the_newest_rows_whatever_freshness_was_asked_for()
+    public async Task Read_shows_the_newest_rows_whatever_freshness_was_asked_for()
     {
         var (leader, follower) = await TestNode.PairAsync();
         await using var first = leader;

@@ -187,7 +187,7 @@ public sealed class TransactionTests
     }
 
     [Fact]
-    public async Task It_goes_through_a_follower()
+    public async Task Transaction_goes_through_a_follower()
     {
         var (leader, follower) = await TestNode.PairAsync();
         await using var first = leader;
@@ -311,7 +311,7 @@ public sealed class TransactionTests
     [Theory]
     [InlineData("If-Match: \"1\"", 400)]
     [InlineData("Content-Type: text/plain", 415)]
-    public async Task Its_headers_are_checked_too(string header, int status)
+    public async Task Transaction_headers_are_checked_too(string header, int status)
     {
         await using var node = await SomeRowsAsync();
 

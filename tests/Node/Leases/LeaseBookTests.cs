@@ -21,7 +21,7 @@ public sealed class LeaseBookTests
     private static readonly Gen<(Act Act, int Id, int Ticks)> Steps = Gen.Select(Gen.Enum<Act>(), Gen.Int[1, 12], Gen.Int[1, 20]);
 
     [Fact]
-    public void It_does_what_a_table_of_deadlines_does() => Steps.Array[1, 200].Seeded().Sample(steps =>
+    public void Book_does_what_a_table_of_deadlines_does() => Steps.Array[1, 200].Seeded().Sample(steps =>
     {
         var (book, plain, now, made) = (new LeaseBook(), new Dictionary<long, Plain>(), TimeSpan.Zero, 0L);
         foreach (var (act, id, ticks) in steps)

@@ -134,12 +134,16 @@ public sealed class CrashTests
         var finished = false;
         for (var crashAt = 1; !finished; crashAt++)
         {
-            foreach (var (survival, seed) in _survivals)
+            // With work in the background, each run may order its calls differently. Without it, one run stands for all.
+            foreach (var ways in _survivals.Chunk(background ? 1 : _survivals.Length))
             {
                 var disk = new SimulatedDisk { CrashAt = crashAt };
                 var history = await Run(story, disk, background);
                 finished = !disk.HasCrashed;
-                await CheckRecovery(disk, () => disk.AfterCrash(survival, seed), history, $"{survival} {seed} at {crashAt}");
+                foreach (var (after, way) in disk.AfterCrashes(ways))
+                {
+                    await CheckRecovery(disk, () => after, history.Copy(), $"{way} at {crashAt}");
+                }
             }
         }
     }

@@ -10,7 +10,7 @@ public sealed class MetricsPageTests
     private const string Trace = "0af7651916cd43dd8448eb211c80319c";
 
     [Fact]
-    public async Task It_is_answered_without_a_leader_and_tells_so()
+    public async Task Page_is_answered_without_a_leader_and_tells_so()
     {
         await using var node = await TestNode.LeaderAsync();
         node.NotWritable = "disk full";

@@ -4,6 +4,7 @@ using RaftCluster.Chaos.Cluster;
 using RaftCluster.Chaos.Faults;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.Node.Offline;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 using RaftCluster.Tests.Node.Backups;
@@ -14,7 +15,7 @@ namespace RaftCluster.Tests.Node.Offline;
 
 /// <summary>
 /// What makes a data folder without a node, killed right before each call by which it brings something to the disk: the first
-/// of them, the second, and so on until it comes to its end.
+/// of them, the second, and so on until it comes to its end. Only the runs that are cut off need a process of their own.
 /// </summary>
 public sealed class CutOffTests : IAsyncLifetime
 {
@@ -60,7 +61,7 @@ public sealed class CutOffTests : IAsyncLifetime
                 break;
             }
 
-            Assert.Equal(ExitCode.Ok, await RunAsync(recover));
+            Assert.Equal(ExitCode.Ok, await RecoverCommand.RunAsync(recover[1..], TextWriter.Null, TextWriter.Null));
 
             // Two epochs, when the first attempt had come as far as the identity: either way a new one.
             var identity = NodeIdentity.Read(await File.ReadAllBytesAsync(Path.Combine(data, "identity.json"), TestContext.Current.CancellationToken))!;
@@ -106,7 +107,7 @@ public sealed class CutOffTests : IAsyncLifetime
                 Assert.Contains("no identity.json: whose it is can't be told", DataFolder.Open(data, out _)?.Message, StringComparison.Ordinal);
             }
 
-            Assert.Equal(isEmpty ? ExitCode.Ok : ExitCode.DataFolder, await RunAsync(restore));
+            Assert.Equal(isEmpty ? ExitCode.Ok : ExitCode.DataFolder, await BackupCommand.RunAsync(restore[1..], TextWriter.Null, TextWriter.Null));
             Assert.Equal(before, await File.ReadAllBytesAsync(backup, TestContext.Current.CancellationToken));
             Directory.Delete(_folder.Sub($"{number}"), recursive: true);
         }

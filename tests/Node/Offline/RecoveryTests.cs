@@ -57,7 +57,7 @@ public sealed class RecoveryTests : IDisposable
     }
 
     [Fact]
-    public async Task It_can_be_done_again_when_it_was_cut_off()
+    public async Task Recovery_can_be_done_again_when_it_was_cut_off()
     {
         await MakeAsync("n1", 1, 3);
         Assert.Equal(ExitCode.Ok, (await RunAsync("--data", _folder.Sub("n1"), "--i-accept-data-loss")).Code);

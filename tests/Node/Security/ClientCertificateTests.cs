@@ -40,7 +40,7 @@ public sealed class ClientCertificateTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public async Task Its_name_is_a_tokens_on_every_node_and_for_both_apis()
+    public async Task Certificate_name_is_a_tokens_on_every_node_and_for_both_apis()
     {
         var (leader, follower) = await TestNode.PairAsync(options => options with { Security = Security(isRequired: false, asksForTokens: true) });
         await using var first = leader;

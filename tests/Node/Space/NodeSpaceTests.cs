@@ -90,7 +90,7 @@ public sealed class NodeSpaceTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task They_are_added_up_again_only_after_a_while()
+    public async Task Sizes_are_added_up_again_only_after_a_while()
     {
         Write("store/000001.sst", 1000);
         await using var space = Space(reserve: 0);

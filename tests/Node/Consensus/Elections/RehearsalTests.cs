@@ -9,7 +9,7 @@ namespace RaftCluster.Tests.Node.Consensus.Elections;
 public sealed class RehearsalTests
 {
     [Fact]
-    public async Task It_is_played_to_its_end()
+    public async Task Rehearsal_is_played_to_its_end()
     {
         var ring = new LogRing(TimeProvider.System);
 
@@ -19,7 +19,7 @@ public sealed class RehearsalTests
     }
 
     [Fact]
-    public async Task It_ends_when_the_node_stops()
+    public async Task Rehearsal_ends_when_the_node_stops()
     {
         var ring = new LogRing(TimeProvider.System);
         using var stop = new CancellationTokenSource();

@@ -68,27 +68,27 @@ public sealed partial class InstallCrashTests
         var survivedOnce = false;
         for (var killAt = 1; !survivedOnce; killAt++)
         {
+            var (killed, doneFirst) = (new SimulatedDisk { CrashAt = killAt }, new Done());
+            await UntilItEndsAsync(killed, () => begin(killed, doneFirst));
+            survivedOnce = !killed.HasCrashed;
+            if (!doneFirst.Before)
+            {
+                continue; // Nothing was begun yet that could be gone on with.
+            }
+
             var survived = false;
             for (var crashAt = 1; !survived; crashAt++)
             {
-                var (killed, done) = (new SimulatedDisk { CrashAt = killAt }, new Done());
-                await UntilItEndsAsync(killed, () => begin(killed, done));
-                survivedOnce = !killed.HasCrashed;
-                if (!done.Before)
-                {
-                    break; // Nothing was begun yet that could be gone on with.
-                }
-
-                var disk = killed.AfterProcessEnd();
+                var (disk, done) = (killed.AfterProcessEnd(), doneFirst with { });
                 disk.CrashAt = crashAt;
                 await UntilItEndsAsync(disk, () => goOn(disk, done));
                 survived = !disk.HasCrashed;
-                foreach (var (survival, seed) in _afterTwo)
+                foreach (var (after, way) in disk.AfterCrashes(_afterTwo))
                 {
                     await check(
-                        disk.AfterCrash(survival, seed),
+                        after,
                         done with { },
-                        $"killed at {killAt}\n{string.Join('\n', killed.Trace)}\nthen {survival} {seed} at {crashAt}\n{string.Join('\n', disk.Trace)}");
+                        $"killed at {killAt}\n{string.Join('\n', killed.Trace)}\nthen {way} at {crashAt}\n{string.Join('\n', disk.Trace)}");
                 }
             }
         }

@@ -38,12 +38,12 @@ public sealed partial class InstallCrashTests
         var finished = false;
         for (var crashAt = 1; !finished; crashAt++)
         {
-            foreach (var (survival, seed) in _survivals)
+            var disk = new SimulatedDisk { CrashAt = crashAt };
+            var done = await RunAsync(disk);
+            finished = !disk.HasCrashed;
+            foreach (var (after, way) in disk.AfterCrashes(_survivals))
             {
-                var disk = new SimulatedDisk { CrashAt = crashAt };
-                var done = await RunAsync(disk);
-                finished = !disk.HasCrashed;
-                await CheckAsync(disk.AfterCrash(survival, seed), done, $"{survival} {seed} at {crashAt}\n{string.Join('\n', disk.Trace)}");
+                await CheckAsync(after, done with { }, $"{way} at {crashAt}\n{string.Join('\n', disk.Trace)}");
             }
         }
     }
@@ -69,13 +69,13 @@ public sealed partial class InstallCrashTests
         var finished = false;
         for (var crashAt = 1; !finished; crashAt++)
         {
-            foreach (var (survival, seed) in _survivals)
+            var disk = new SimulatedDisk { CrashAt = crashAt };
+            var done = new Done();
+            await UntilItEndsAsync(disk, () => RebuildAsync(disk, done));
+            finished = !disk.HasCrashed;
+            foreach (var (after, way) in disk.AfterCrashes(_survivals))
             {
-                var disk = new SimulatedDisk { CrashAt = crashAt };
-                var done = new Done();
-                await UntilItEndsAsync(disk, () => RebuildAsync(disk, done));
-                finished = !disk.HasCrashed;
-                await CheckRebuildAsync(disk.AfterCrash(survival, seed), done, $"{survival} {seed} at {crashAt}\n{string.Join('\n', disk.Trace)}");
+                await CheckRebuildAsync(after, done with { }, $"{way} at {crashAt}\n{string.Join('\n', disk.Trace)}");
             }
         }
     }

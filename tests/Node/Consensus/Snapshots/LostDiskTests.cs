@@ -69,7 +69,7 @@ public sealed class LostDiskTests : IDisposable
     [InlineData(true, "log")]
     [InlineData(false, "log", "store")]
     [InlineData(true, "log", "store")]
-    public async Task One_whose_log_is_gone_elects_nobody_who_lacks_what_it_acknowledged(bool isThereAndEmpty, params string[] gone)
+    public async Task Node_whose_log_is_gone_elects_nobody_who_lacks_what_it_acknowledged(bool isThereAndEmpty, params string[] gone)
     {
         await using var cluster = await TestCluster.StartAsync(3);
         var leader = (await cluster.LeaderAsync(Cancellation)).Status.Self.Id;

@@ -13,6 +13,14 @@ internal sealed class LogHistory
 
     public LogEntry[] Last => _states[^1];
 
+    public LogHistory Copy()
+    {
+        var copy = new LogHistory { _dropped = _dropped };
+        copy._states.Clear();
+        copy._states.AddRange(_states);
+        return copy;
+    }
+
     public void Append(SegmentedLog log, long term, int count, int length)
     {
         for (var i = 0; i < count; i++)

@@ -80,6 +80,22 @@ internal sealed class SimulatedDisk : IDisk
             return disk;
         });
 
+    /// <summary>The different disks that these ways of a power loss leave. With little unsynced, most ways leave the same bytes.</summary>
+    public List<(SimulatedDisk Disk, string Way)> AfterCrashes(IEnumerable<(Survival Survival, int Seed)> ways)
+    {
+        var different = new List<(SimulatedDisk Disk, string Way)>();
+        foreach (var (survival, seed) in ways)
+        {
+            var disk = AfterCrash(survival, seed);
+            if (!different.Exists(earlier => earlier.Disk.ShowsTheSameAs(disk)))
+            {
+                different.Add((disk, $"{survival} {seed}"));
+            }
+        }
+
+        return different;
+    }
+
     /// <summary>The process starts again on a machine that went on: what the system holds in memory is still there.</summary>
     public SimulatedDisk AfterProcessEnd()
         => Look(() =>
@@ -233,6 +249,9 @@ internal sealed class SimulatedDisk : IDisk
             }
         }
     }
+
+    private bool ShowsTheSameAs(SimulatedDisk other) => _seen.Count == other._seen.Count
+        && _seen.All(file => other._seen.TryGetValue(file.Key, out var theirs) && file.Value.Seen.AsSpan().SequenceEqual(theirs.Seen));
 
     private void SyncNames()
     {

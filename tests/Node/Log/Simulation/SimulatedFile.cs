@@ -121,6 +121,9 @@ internal sealed class PowerLostException : Exception
         : base("power lost")
     {
     }
+
+    /// <summary>The log prints each of many thousand losses, and a stack trace is slow to make. The disk's trace names the call.</summary>
+    public override string ToString() => Message;
 }
 
 /// <summary>An open file of a <see cref="SimulatedDisk"/>.</summary>
