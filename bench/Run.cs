@@ -102,11 +102,7 @@ internal sealed class Run(BenchOptions options)
             {
                 await product.StartAsync(stop);
                 var node = await product.NodeAsync(Via.Leader, stop);
-                if (product is RaftServers ours)
-                {
-                    await ours.RaiseFormatsAsync(stop);
-                }
-
+                await product.RaiseFormatsAsync(stop);
                 new ClientLoad(product.Dialect, _rows).Fill(node);
                 foreach (var work in options.Works)
                 {

@@ -19,6 +19,9 @@ internal interface IServers : IAsyncDisposable
     /// <summary>Starts the processes and waits until they serve.</summary>
     Task StartAsync(CancellationToken stop);
 
+    /// <summary>Has the servers use their newest formats, if they begin with older ones.</summary>
+    Task RaiseFormatsAsync(CancellationToken stop) => Task.CompletedTask;
+
     /// <summary>Rids the servers of what earlier writes left, where that would slow the next round.</summary>
     Task FlushAsync(CancellationToken stop) => Task.CompletedTask;
 

@@ -28,11 +28,7 @@ internal sealed class LoadPart(SuiteContext context, IReadOnlyList<RoundRow> wan
             {
                 await product.StartAsync(stop);
                 await product.ReadyAsync(stop);
-                if (product is RaftServers ours)
-                {
-                    await ours.RaiseFormatsAsync(stop);
-                }
-
+                await product.RaiseFormatsAsync(stop);
                 new ClientLoad(product.Dialect, _rows).Fill(await product.NodeAsync(Via.Leader, stop));
                 await product.SettleAsync(stop);
             }
