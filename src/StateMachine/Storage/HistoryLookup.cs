@@ -62,7 +62,8 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
         }
 
         // Most readers are one version behind, and so need no cursor.
-        if (StepBack(rowKey, present, revision, most: 1))
+        var from = present;
+        if (StepBack(rowKey, ref from, revision, most: 1))
         {
             return true;
         }
@@ -70,11 +71,12 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
         // The bounds keep RocksDB from passing over the removed versions of any number of other rows.
         var sought = HistoryKeyOf(rowKey, revision);
         using var newer = view.Walk(Family.History, HistoryKey.GroupOf(sought), sought);
-        return StepBack(rowKey, newer.Last() ? RowRecord.Read(newer.Value).Held : present, revision, most: int.MaxValue);
+        from = newer.Last() ? RowRecord.Read(newer.Value).Held : from;
+        return StepBack(rowKey, ref from, revision, most: int.MaxValue);
     }
 
     /// <summary>Goes from version to older version, until one is old enough or the next one is kept by row.</summary>
-    private bool StepBack(ReadOnlySpan<byte> rowKey, RowMetadata from, long revision, int most)
+    private bool StepBack(ReadOnlySpan<byte> rowKey, ref RowMetadata from, long revision, int most)
     {
         for (; most > 0 && from.Version > 1 && from.Created <= revision && PinFormer(rowKey, from.Revision); most--)
         {
