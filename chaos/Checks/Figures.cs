@@ -20,12 +20,12 @@ internal static class Figures
 
     /// <summary>While these are in force, there is no majority that could serve.</summary>
     private static readonly HashSet<string> _withoutMajority =
-        ["kill-majority", "kill-all", "pause-majority", "power-all", "half-snapshot", "late-request"];
+        ["kill-majority", "kill-all", "pause-majority", "power-all", "power-in-sync", "half-snapshot", "late-request"];
 
     /// <summary>While these are in force, the nodes they meet count for no majority.</summary>
     private static readonly HashSet<string> _takesNodes =
     [
-        "kill-leader", "kill-follower", "pause-leader", "pause-follower", "isolate-leader", "halves", "deaf-leader", "mute-leader", "bridge", "ring",
+        "kill-leader", "kill-follower", "pause-leader", "pause-follower", "isolate-leader", "depose-leader", "halves", "deaf-leader", "mute-leader", "bridge", "ring",
         "rolling-restart", "snapshot", "membership", "bit-rot", "lose-disk", "lose-copy", "stale-copy", "crash-at-call", "unplug", "disk-error", "disk-full", "power-one",
     ];
 

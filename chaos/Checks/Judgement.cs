@@ -63,7 +63,7 @@ internal sealed record Judgement(
         CheckOf(Workload.Lock, "locks exclude, by a fenced counter", LockCheck.Judge);
         CheckOf(Workload.Lease, "leases", LeaseCheck.Judge);
         CheckOf(Workload.Table, "tables, each column", TableCheck.Judge);
-        CheckOf(Workload.Copied, "linearizable without a leader", operations => RegisterCheck.Judge(operations, unjudged.Add));
+        CheckOf(Workload.Copied, "linearizable without a leader", operations => QuorumChecks.Linearizable(operations, unjudged.Add));
         CheckOf(Workload.AllOne, "w=all, r=1 shows the last write", operations => QuorumChecks.Regular(operations, history.Faults));
         CheckOf(Workload.OneAll, "w=1, r=all shows the latest time", operations => QuorumChecks.Latest(operations, history.Faults));
         CheckOf(Workload.OneOne, "w=1, r=1 ends with the latest time", operations => QuorumChecks.Latest(operations, history.Faults));

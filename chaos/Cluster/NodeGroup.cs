@@ -62,7 +62,7 @@ internal sealed class NodeGroup : IAsyncDisposable
                     "--data", Path.Combine(folder, setup.OwnDisks ? Path.Combine(member.Id, "data") : $"{member.Id}-data"),
                     "--http", member.Url.GetLeftPart(UriPartial.Authority),
                     "--peer", member.Peer,
-                    "--members", string.Join(',', setup.SeenBy?.Invoke(member.Id) ?? founders),
+                    "--members", string.Join(',', founders),
                     // Nodes may reach each other by other addresses each, and are one cluster all the same.
                     "--cluster-id", "00000000c4a05c4a",
                     // When this process is gone, however it went, the nodes go too.

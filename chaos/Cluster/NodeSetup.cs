@@ -17,7 +17,4 @@ internal sealed record NodeSetup
 
     /// <summary>Whether the last node is none of the cluster yet: it joins when it is told to.</summary>
     public bool HasSpare { get; init; }
-
-    /// <summary>By which addresses a node reaches the others; null for their own.</summary>
-    public Func<string, IReadOnlyList<MemberAddress>>? SeenBy { get; init; }
 }

@@ -4,36 +4,6 @@ using RaftCluster.Chaos.Workloads;
 
 namespace RaftCluster.Chaos.Faults;
 
-/// <summary>The power of disks is cut: what was not synced is gone.</summary>
-internal sealed class PowerFault(string name, string what, Whom whom) : Fault(name, what)
-{
-    /// <inheritdoc/>
-    public override bool NeedsDisks => true;
-
-    /// <inheritdoc/>
-    public override async Task RunAsync(FaultContext context, Random chance, TimeSpan hold, FaultReport report)
-    {
-        if (await context.TakeAsync(whom, chance, report) is not ({ } nodes, { } claim))
-        {
-            return;
-        }
-
-        using (claim)
-        {
-            await PowerCut.AllAtOnceAsync(context.Group, nodes);
-            report.TookEffect($"the power of {nodes.Count} disks cut");
-            if (whom == Whom.All)
-            {
-                report.PowerLostAll++;
-                await DiskAudit.RunAsync(context, report);
-            }
-
-            await context.HoldAsync(whom == Whom.All ? TimeSpan.Zero : hold);
-            await Restart.RunAsync(context, nodes, chance, report);
-        }
-    }
-}
-
 /// <summary>A disk has no room left: the node must end, and lose nothing.</summary>
 internal sealed class DiskFullFault(string name, string what) : Fault(name, what)
 {

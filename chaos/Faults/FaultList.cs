@@ -6,7 +6,6 @@ namespace RaftCluster.Chaos.Faults;
 /// <summary>All faults.</summary>
 internal static class FaultList
 {
-    /// <summary>They.</summary>
     public static readonly IReadOnlyList<Fault> All =
     [
         new KillFault("kill-leader", "SIGKILL of the leader, and a restart", Whom.Leader),
@@ -19,6 +18,7 @@ internal static class FaultList
         new StarveFault("starve-leader", "a fifth of a processor for the leader", Whom.Leader),
         new MemoryLimitFault("memory-limit", "a node has three quarters of the memory it had of its own, files included, or the kernel ends it"),
         new PartitionFault("isolate-leader", "the leader reaches nobody and nobody reaches it", Shape.Leader),
+        new DeposedLeaderFault("depose-leader", "the leader is cut off until another node leads, and is back while its callers still wait"),
         new PartitionFault("halves", "two parts that don't reach each other", Shape.Halves),
         new PartitionFault("deaf-leader", "the leader is heard and hears nothing", Shape.LeaderDeaf),
         new PartitionFault("mute-leader", "the leader hears and is not heard", Shape.LeaderMute),
@@ -43,6 +43,7 @@ internal static class FaultList
         new LostDiskFault("lose-disk", "a node comes back with an empty data folder", isWhole: true),
         new LostDiskFault("lose-copy", "a node comes back without its copy of the tables without a leader, and is cut off at first", isWhole: false),
         new StaleCopyFault("stale-copy", "a node misses writes without a leader, and is cut off at first when it comes back"),
+        new PartialWriteFault("partial-write", "a write without a leader reaches one copy; majorities with and without that copy are read"),
         new LateCopyFault("late-copy", "frames between copies arrive when their rows are deleted and forgotten"),
         new ClockFault("clock", "a node's wall clock jumps by up to 12 s, and back"),
         new ClockFault("clock-leader", "the leader's wall clock is days off, ahead or behind, and right again", ofLeader: true),
@@ -52,6 +53,7 @@ internal static class FaultList
         new DiskFullFault("disk-full", "a node's disk has no room left: it must end"),
         new PowerFault("power-one", "the power of one node's disk is cut", Whom.Leader),
         new PowerFault("power-all", "the power of all disks is cut at once; only a majority comes back at first", Whom.All),
+        new PowerInSyncFault("power-in-sync", "as power-all, while each sync takes 100 ms"),
     ];
 
     /// <summary>Those that were asked for.</summary>

@@ -6,7 +6,7 @@ namespace RaftCluster.Chaos.Faults;
 /// Makes one follower, the first of the others, the one whose copy a majority needs, and ends all of them: what it does not hold
 /// then must not have been acknowledged.
 /// </summary>
-internal abstract class LoneCopyFault(string name, string what) : Fault(name, what)
+internal abstract class LoneCopyFault(string name, string what) : NetworkFault(name, what)
 {
     /// <inheritdoc/>
     public override bool TakesLong => true;

@@ -24,8 +24,15 @@ internal enum Shape
     Ring,
 }
 
+/// <summary>A fault on the ways between nodes. The library in each node leads its connections over these.</summary>
+internal abstract class NetworkFault(string name, string what) : Fault(name, what)
+{
+    /// <inheritdoc/>
+    public override bool NeedsShim => true;
+}
+
 /// <summary>Some ways between nodes are cut: connections stay, nothing arrives, and what was said meanwhile arrives late, or is sent again.</summary>
-internal sealed class PartitionFault(string name, string what, Shape shape) : Fault(name, what)
+internal sealed class PartitionFault(string name, string what, Shape shape) : NetworkFault(name, what)
 {
     /// <inheritdoc/>
     public override int LeastNodes => shape == Shape.Ring ? 4 : 2;
@@ -65,7 +72,7 @@ internal sealed class PartitionFault(string name, string what, Shape shape) : Fa
 }
 
 /// <summary>Ways between nodes are slow, or lose what has to be sent again.</summary>
-internal sealed class WeatherFault(string name, string what, Weather weather, bool onlyLeader = false) : Fault(name, what)
+internal sealed class WeatherFault(string name, string what, Weather weather, bool onlyLeader = false) : NetworkFault(name, what)
 {
     /// <inheritdoc/>
     public override string? WhyNotIn(NetworkKind network) => network == NetworkKind.Namespaces && weather.HoldsBack ? Weathers.OnlyProxies : null;
@@ -87,7 +94,7 @@ internal sealed class WeatherFault(string name, string what, Weather weather, bo
 }
 
 /// <summary>Connections between nodes break again and again.</summary>
-internal sealed class ResetFault(string name, string what) : Fault(name, what)
+internal sealed class ResetFault(string name, string what) : NetworkFault(name, what)
 {
     private static readonly TimeSpan _between = TimeSpan.FromMilliseconds(150);
 

@@ -100,7 +100,7 @@ internal sealed class Witness : CopyClient
     public Task WriteAsync(string quorum) => PutAsync(Row, quorum);
 
     /// <summary>Reads its row.</summary>
-    public Task ReadAsync(string quorum) => GetAsync(Row, quorum);
+    public async Task<Operation> ReadAsync(string quorum) => (await GetAsync(Row, quorum)).Done;
 
     /// <summary>Deletes its row.</summary>
     /// <returns>Whether that was acknowledged.</returns>

@@ -7,7 +7,7 @@ using RaftCluster.Chaos.Network;
 namespace RaftCluster.Chaos.Leaderless;
 
 /// <summary>A node loses its whole data folder, or its copy of the tables without a leader, and is cut off at first when it comes back.</summary>
-internal sealed class LostDiskFault(string name, string what, bool isWhole) : Fault(name, what)
+internal sealed class LostDiskFault(string name, string what, bool isWhole) : NetworkFault(name, what)
 {
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(90);
     private static readonly Weather _cut = new(Cut: true);
@@ -73,7 +73,7 @@ internal sealed class LostDiskFault(string name, string what, bool isWhole) : Fa
 }
 
 /// <summary>The frames that are under way between all nodes arrive only when the rows in them are deleted, and their tombstones forgotten.</summary>
-internal sealed class LateCopyFault(string name, string what) : Fault(name, what)
+internal sealed class LateCopyFault(string name, string what) : NetworkFault(name, what)
 {
     /// <summary>Some sweeps.</summary>
     private static readonly TimeSpan _forgotten = TimeSpan.FromSeconds(12);
@@ -115,7 +115,7 @@ internal sealed class LateCopyFault(string name, string what) : Fault(name, what
 }
 
 /// <summary>A node misses a write to all copies while it is down. It comes back cut off, and is asked for that row.</summary>
-internal sealed class StaleCopyFault(string name, string what) : Fault(name, what)
+internal sealed class StaleCopyFault(string name, string what) : NetworkFault(name, what)
 {
     private static readonly Weather _cut = new(Cut: true);
 

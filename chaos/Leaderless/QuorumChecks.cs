@@ -1,11 +1,16 @@
 using RaftCluster.Chaos.Checks;
+using RaftCluster.Chaos.Checks.Registers;
 using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Leaderless;
 
-/// <summary>The promises of docs/leaderless.md for other quorums than majorities. No value is written twice.</summary>
+/// <summary>The promises of docs/leaderless.md for each pair of quorums. No value is written twice.</summary>
 internal static class QuorumChecks
 {
+    /// <summary>Majorities. A write to one copy counts as unfinished: reads may miss it until one of them has shown it.</summary>
+    public static IEnumerable<Violation> Linearizable(IEnumerable<Operation> operations, Action<string> undecided) => RegisterCheck.Judge(
+        operations.Select(each => each is { Quorum: CopyClient.ToOne, Outcome: Outcome.Ok } ? each with { Outcome = Outcome.Unknown } : each), undecided);
+
     /// <summary>Writes to all copies, reads from one: a read shows the last write that was acknowledged before it began, or a later one.</summary>
     public static IEnumerable<Violation> Regular(IReadOnlyList<Operation> operations, IReadOnlyList<FaultRecord> faults) => Judge(operations, (read, writes) =>
     {

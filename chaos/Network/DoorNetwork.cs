@@ -39,15 +39,10 @@ internal sealed class DoorNetwork : NodeNetwork
     /// <inheritdoc/>
     public override string Toll => "messages held up";
 
-    /// <inheritdoc/>
-    public override IReadOnlyList<MemberAddress> SeenBy(string id) => [.. Members.Select(member => member.Id == id
-        ? member
-        : new MemberAddress(
-            member.Id,
-            new Uri($"http://127.0.0.1:{_doors[new(id, member.Id)].Http.Port}"),
-            $"127.0.0.1:{_doors[new(id, member.Id)].Peer.Port}"))];
-
-    /// <summary>The other nodes' ports, each followed by that of the door to it, for a node that names them by their own.</summary>
+    /// <summary>
+    /// The other nodes' ports, each followed by that of the door to it, for the library in a node. A list of members with the doors would
+    /// not do: the leader puts its own list into the log when it raises the state version, and all nodes would then use the leader's doors.
+    /// </summary>
     public string RoutesOf(string id) => string.Join(',', Members.Where(member => member.Id != id).Select(member => string.Create(
         CultureInfo.InvariantCulture,
         $"{member.Url.Port},{_doors[new(id, member.Id)].Http.Port},{IPEndPoint.Parse(member.Peer).Port},{_doors[new(id, member.Id)].Peer.Port}")));

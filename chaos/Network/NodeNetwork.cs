@@ -30,9 +30,6 @@ internal abstract class NodeNetwork(IReadOnlyList<MemberAddress> members) : IAsy
     /// <summary>Further options that nodes need in it.</summary>
     public virtual IReadOnlyList<string> Options => [];
 
-    /// <summary>The members, by the addresses by which one of them reaches the others.</summary>
-    public virtual IReadOnlyList<MemberAddress> SeenBy(string id) => members;
-
     /// <summary>The command by which a node's program is started in it, before the program's own; empty for none.</summary>
     public virtual IReadOnlyList<string> LauncherOf(string id) => [];
 

@@ -111,9 +111,6 @@ internal sealed class ChaosRun : IAsyncDisposable
             Options = [.. _options, .. network.Options, .. await SweepOptionsAsync(program), .. options.NodeOptions],
             LauncherOf = network.LauncherOf,
             HasSpare = hasSpare,
-
-            // Who changes members names them to all nodes alike: then each is led to its own doors by the library in it.
-            SeenBy = hasSpare ? null : network.SeenBy,
             EnvironmentOf = id => environments[id],
         });
         Onlookers.Write(options.Folder, group.Nodes);
@@ -236,7 +233,7 @@ internal sealed class ChaosRun : IAsyncDisposable
         {
             var environment = new Dictionary<string, string>(
                 library is null ? [] : await NodeShim.PrepareAsync(options.Folder, library, member.Id));
-            if (network is DoorNetwork doors && faults.Any(fault => fault is MembershipFault))
+            if (network is DoorNetwork doors)
             {
                 environment[NodeShim.RoutesVariable] = doors.RoutesOf(member.Id);
             }

@@ -92,7 +92,7 @@ internal static class LiveView
                 _ok += operation.Outcome == Outcome.Ok ? 1 : 0;
                 _failed += operation.Outcome == Outcome.Failed ? 1 : 0;
                 _unknown += operation.IsOpen ? 1 : 0;
-                if (operation.Outcome == Outcome.Ok && AcknowledgedWrites.MakesARevision(operation))
+                if (operation is { Outcome: Outcome.Ok, IsLeaderless: false } && AcknowledgedWrites.MakesARevision(operation))
                 {
                     _gap = _lastWrite == 0 ? 0 : Math.Max(_gap, operation.End - _lastWrite);
                     _lastWrite = Math.Max(_lastWrite, operation.End);

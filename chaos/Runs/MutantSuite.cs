@@ -22,12 +22,12 @@ internal static class MutantSuite
     /// <summary>All of them.</summary>
     public static readonly IReadOnlyList<MutantPlan> All =
     [
-        new("acknowledge-before-flush", "power-all", "writes are acknowledged before they are synced"),
+        new("acknowledge-before-flush", "power-in-sync", "writes are acknowledged before they are synced"),
         new("read-without-barrier", "isolate-leader,pause-follower", "linearizable reads are answered from what is at hand"),
         new("ignore-fence", "pause-leader", "fences are not looked at"),
         new("forget-idempotency-keys", "kill-leader,isolate-leader", "what came of a request is soon forgotten"),
         new("count-snapshot-as-acknowledgement", "half-snapshot", "who has to be sent a snapshot counts as one that has everything"),
-        new("take-stale-context", "isolate-leader,mute-leader,halves", "who waits is answered by the entry at his index, whoever's it is"),
+        new("take-stale-context", "depose-leader", "a caller is answered by the entry that took the place of its own"),
         new("skip-change-in-feed", "none", "of the change feed, some revisions are left out"),
         new("share-request-id", "none", "two entries in a row share a request id"),
         new("restore-without-newest-vote", "kill-all,kill-majority", "a node that starts has forgotten its newest term and vote"),
@@ -35,7 +35,7 @@ internal static class MutantSuite
         new("serve-after-disk-error", "disk-error", "a disk error is passed over"),
         new("apply-with-local-clock", "clock", "entries are applied at the time of the node's own clock"),
         new("stamp-without-asking", "clock", "without a leader, writes take the node's own time, whatever the copies have"),
-        new("read-without-write-back", "delay,loss", "without a leader, reads leave copies unequal"),
+        new("read-without-write-back", "partial-write", "without a leader, reads leave copies unequal"),
         new("incomplete-copy-answers", "lose-copy", "a copy without a leader answers before the others have filled it"),
         new("hints-count-as-disks", "stale-copy", "without a leader, copies that did not answer count as disks"),
         new("origin-outlives-store", "lose-copy", "a copy that lost its disk stamps with the id of that disk"),

@@ -25,7 +25,7 @@ public static class Mutant
     /// </summary>
     public const string CountSnapshot = "count-snapshot-as-acknowledgement";
 
-    /// <summary>Who waits is answered by the entry at his index, whoever's it is.</summary>
+    /// <summary>A caller is answered by the entry that took the place of its own.</summary>
     public const string StaleContext = "take-stale-context";
 
     /// <summary>Of the change feed, every 97th revision is left out.</summary>

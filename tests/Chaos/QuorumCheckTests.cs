@@ -17,6 +17,13 @@ public sealed class QuorumCheckTests
     public void A_read_from_one_shows_the_last_write_to_all_or_an_open_one(string? shown, int violations) => Assert.Equal(violations, QuorumChecks.Regular(
         [Write("k", "a", 0, 1), Write("k", "open", 2, 3).Unknown(), Write("k", "b", 4, 5), Write("k", "refused", 6, 7).Failed(), Read("k", shown, 8, 9)], []).Count());
 
+    [Theory]
+    [InlineData(null, null, 0)]
+    [InlineData(null, "a", 0)]
+    [InlineData("a", null, 1)]
+    public void A_write_to_one_copy_stays_once_a_majority_has_shown_it(string? first, string? second, int violations) => Assert.Equal(violations, QuorumChecks.Linearizable(
+        [Write("k", "a", 0, 1) with { Quorum = CopyClient.ToOne }, Read("k", first, 2, 3), Read("k", second, 4, 5)], Assert.Fail).Count());
+
     [Fact]
     public void A_read_from_all_shows_the_latest_time_unless_its_only_disk_was_lost()
     {

@@ -121,6 +121,15 @@ public sealed partial class SegmentedLog : IRaftLog
         }
 
         Complete(cutOff, synced: false);
+#if CHAOS
+        if (writesHere && StateMachine.Mutant.Is(StateMachine.Mutant.AcknowledgeBeforeFlush))
+        {
+            // A follower that syncs on this thread can't answer before that, however early it is told.
+            _ = Task.Run(WriteHere);
+            return stored;
+        }
+
+#endif
         if (writesHere)
         {
             WriteHere();

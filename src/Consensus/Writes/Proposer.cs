@@ -169,7 +169,8 @@ internal sealed class Proposer(
     public void Applied(in LogEntry entry, IReadOnlyList<Outcome> outcomes, long begun)
     {
 #if CHAOS
-        if (_byIndex.TryRemove(entry.Index, out var stale) && Mutant.Is(Mutant.StaleContext))
+        // The very index of a replaced entry goes to the new leader's empty one, which answers nobody.
+        if ((_byIndex.TryRemove(entry.Index, out var stale) || _byIndex.TryRemove(entry.Index - 1, out stale)) && Mutant.Is(Mutant.StaleContext))
         {
             _batches.TryRemove(stale.Id, out _);
             Release(stale);

@@ -1,0 +1,64 @@
+using RaftCluster.Chaos.Cluster;
+using RaftCluster.Chaos.Faults;
+using RaftCluster.Chaos.History;
+using RaftCluster.Chaos.Network;
+
+namespace RaftCluster.Chaos.Leaderless;
+
+/// <summary>A write reaches one copy alone. A majority with that copy is read, and then one without it, which must not show less.</summary>
+internal sealed class PartialWriteFault(string name, string what) : NetworkFault(name, what)
+{
+    private static readonly Weather _cut = new(Cut: true);
+
+    /// <inheritdoc/>
+    public override int LeastNodes => 3;
+
+    /// <inheritdoc/>
+    public override string? WhyNotIn(NetworkKind network) => network == NetworkKind.Namespaces ? Weathers.OnlyProxies : null;
+
+    /// <inheritdoc/>
+    public override async Task RunAsync(FaultContext context, Random chance, TimeSpan hold, FaultReport report)
+    {
+        if (!context.Journal.Records.Any(record => record is Operation { IsLeaderless: true }))
+        {
+            report.Skip("nobody uses a table without a leader");
+            return;
+        }
+
+        var nodes = context.Nodes.OrderBy(_ => chance.Next()).ToList();
+        report.Meets(nodes.Select(node => node.Id));
+        using var writer = new Witness(context.World, Workload.Copied, nodes[0]);
+
+        // Its own requests are held up. It still answers the others, on their connections.
+        var held = nodes[1..].SelectMany(other => ((DoorNetwork)context.Network).Hold(nodes[0].Id, other.Id)).ToList();
+        try
+        {
+            await writer.WriteAsync(CopyClient.ToOne);
+            var first = await ReadAmongAsync(context, nodes[..context.Majority], writer.Row);
+            var second = await ReadAmongAsync(context, nodes[^context.Majority..], writer.Row);
+            if (first.Result is not null && second.Outcome == Outcome.Ok)
+            {
+                report.TookEffect($"a write to {nodes[0].Id} alone was read from two majorities");
+            }
+        }
+        finally
+        {
+            held.ForEach(passage => passage.LetGo());
+        }
+    }
+
+    private static async Task<Operation> ReadAmongAsync(FaultContext context, List<NodeProcess> majority, string row)
+    {
+        using var reader = new Witness(context.World, Workload.Copied, majority[^1]) { Row = row };
+        var ways = context.Network.Ways((from, to) => from == majority[^1].Id && !majority.Exists(node => node.Id == to));
+        await context.Network.AddAsync(ways, _cut);
+        try
+        {
+            return await reader.ReadAsync("r=majority");
+        }
+        finally
+        {
+            await context.Network.RemoveAsync(ways, _cut);
+        }
+    }
+}
