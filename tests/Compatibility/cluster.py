@@ -43,6 +43,10 @@ def addresses(ports):
     return ["--http", f"http://127.0.0.1:{ports[0]}", "--peer", f"127.0.0.1:{ports[1]}"]
 
 
+def members(size):
+    return ",".join(f"n{number}=http://127.0.0.1:{http}/127.0.0.1:{peer}" for number, (http, peer) in enumerate(PORTS[:size], 1))
+
+
 class Cluster:
     """Node processes with their data in one folder. Leaving the `with` block ends them."""
 
@@ -64,15 +68,15 @@ class Cluster:
                 lines = (self.folder / f"{name}.out").read_text(errors="replace").splitlines()
                 print(f"The log of {name} ends with:", *lines[-10:], sep="\n  ")
 
-    def start(self, name, *options):
-        """Starts a node on the next ports, and returns its HTTP port once it answers."""
-        ports = PORTS[len(self.ports)]
+    def start(self, name, *options, program=None, settings=NODE_OPTIONS):
+        """Starts a node on the ports that it had, or on the next ones, and returns its HTTP port once it answers."""
+        ports = PORTS[[*self.processes, name].index(name)]
         with open(self.folder / f"{name}.out", "wb") as log:
             self.processes[name] = subprocess.Popen(
-                [self.programs.node, "--node", name, "--data", self.folder / name, *addresses(ports),
-                 "--admin-token-file", self.token_file, *NODE_OPTIONS, *options],
+                [program or self.programs.node, "--node", name, "--data", self.folder / name, *addresses(ports),
+                 "--admin-token-file", self.token_file, *settings, *options],
                 env=ENVIRONMENT, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-        self.ports.append(ports[0])
+        self.ports = [http for http, _ in PORTS[:len(self.processes)]]
         process = self.processes[name]
         wait(f"an answer of {name}", lambda: process.poll() is not None or get(ports[0], "/v1/cluster"))
         if process.returncode is not None:
@@ -81,9 +85,8 @@ class Cluster:
 
     def start_without_leader(self, size, *options):
         """Starts n1, n2 and so on, which have no leader until elect(). Returns their HTTP ports by name."""
-        nodes = {f"n{number}": ports for number, ports in enumerate(PORTS[:size], 1)}
-        members = ",".join(f"{name}=http://127.0.0.1:{http}/127.0.0.1:{peer}" for name, (http, peer) in nodes.items())
-        return {name: self.start(name, "--members", members, "--failover", "manual", *options) for name in nodes}
+        names = [f"n{number}" for number in range(1, size + 1)]
+        return {name: self.start(name, "--members", members(size), "--failover", "manual", *options) for name in names}
 
     def elect(self):
         """Has a leader elected, and waits until every node knows it."""
