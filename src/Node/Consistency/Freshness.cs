@@ -8,33 +8,19 @@ namespace RaftCluster.Node.Consistency;
 /// </summary>
 public sealed class Freshness(TimeProvider time)
 {
-    /// <summary>Null for none yet. A reference, so that the two numbers of a proof are never torn apart.</summary>
-    private AppliedReadIndex? _applied;
+    private const long Never = long.MinValue;
+
+    private long _begunAt = Never;
 
     /// <summary>How far behind the leader this copy is at most; null while nothing is known.</summary>
-    public TimeSpan? Staleness => Volatile.Read(ref _applied) is { } readIndex ? time.GetElapsedTime(readIndex.BegunAt) : null;
+    public TimeSpan? Staleness => Volatile.Read(ref _begunAt) is not Never and var begunAt ? time.GetElapsedTime(begunAt) : null;
 
-    /// <summary>Notes a proof whose index has been applied here.</summary>
+    /// <summary>Notes a read index that has been applied here.</summary>
     public void Note(ReadIndex applied)
     {
-        var seen = Volatile.Read(ref _applied);
-        if (seen is not null && seen.BegunAt >= applied.BegunAt)
+        for (var seen = Volatile.Read(ref _begunAt); seen < applied.BegunAt; seen = Volatile.Read(ref _begunAt))
         {
-            return;
-        }
-
-        var readIndex = new AppliedReadIndex(applied.BegunAt);
-        while (true)
-        {
-            var before = Interlocked.CompareExchange(ref _applied, readIndex, seen);
-            if (ReferenceEquals(before, seen) || before!.BegunAt >= applied.BegunAt)
-            {
-                return;
-            }
-
-            seen = before;
+            _ = Interlocked.CompareExchange(ref _begunAt, applied.BegunAt, seen);
         }
     }
-
-    private sealed record AppliedReadIndex(long BegunAt);
 }

@@ -27,21 +27,16 @@ public sealed class ReadGate(IReadIndex consensus, IStateMachine store, Freshnes
     };
 
     /// <summary>Waits until a revision is applied here.</summary>
-    public ValueTask<Passage> WaitForRevisionAsync(long revision, CancellationToken cancellation)
+    public async ValueTask<Passage> WaitForRevisionAsync(long revision, CancellationToken cancellation)
     {
-        return store.Applied.Revision >= revision ? new(Passage.Open) : Wait();
-
-        async ValueTask<Passage> Wait()
+        try
         {
-            try
-            {
-                await consensus.WaitForRevisionAsync(revision, cancellation);
-                return Passage.Open;
-            }
-            catch (OperationCanceledException)
-            {
-                return Passage.NotCaughtUp;
-            }
+            await (store.Applied.Revision >= revision ? default : consensus.WaitForRevisionAsync(revision, cancellation));
+            return Passage.Open;
+        }
+        catch (OperationCanceledException)
+        {
+            return Passage.NotCaughtUp;
         }
     }
 

@@ -25,23 +25,26 @@ internal static class ReadPath
     {
         var (node, terms) = (request.Node, request.Terms);
         var mayForward = terms.FallsBackToLeader && !terms.IsForwarded;
-        using var deadline = Deadline.Start(terms.Wait, node.Time);
+        var (begun, left) = (node.Time.GetTimestamp(), terms.Wait);
         for (var tries = 0; ; tries++)
         {
             var follows = mayForward && node.Consensus.Leadership.Role != Role.Leader;
-            var passage = await ReadAdmission.OpenAsync(request, read, follows ? Shorter(deadline.Left / 2, _ownTry) : deadline.Left);
+            var passage = await ReadAdmission.OpenAsync(request, read, follows ? Shorter(left / 2, _ownTry) : left);
             if (passage == Passage.Open)
             {
                 await (ReadAdmission.Pass(request, read) is { } ahead ? request.RefuseAsync(ahead) : read.AnswerAsync(request, node.Store.Read()));
                 return;
             }
 
-            if (!mayForward || deadline.IsOver)
+            left = terms.Wait - node.Time.GetElapsedTime(begun);
+            if (!mayForward || left <= TimeSpan.Zero)
             {
                 await request.RefuseAsync(ReadAdmission.Refusal(passage, terms));
                 return;
             }
 
+            // Only now: the gate has a timer of its own, and most reads need no second one.
+            using var deadline = Deadline.Start(left, node.Time);
             if (await Forwarding.TryAsync(request, read.Body, deadline, tries, isRefusedHere: !follows) is { } end)
             {
                 await (end is Result.Refused && passage == Passage.NotCaughtUp
@@ -49,6 +52,8 @@ internal static class ReadPath
                     : request.AnswerAsync(end));
                 return;
             }
+
+            left = deadline.Left;
         }
     }
 
