@@ -25,6 +25,9 @@ internal abstract class RequestContext
     /// <summary>Whether the answer is that of an earlier request with the same idempotency key.</summary>
     public bool IsReplayed { get; set; }
 
+    /// <summary>Whether an earlier try of this very request left the outcome under its idempotency key. To the caller that is no replay.</summary>
+    public bool HasOwnOutcome { get; set; }
+
     /// <summary>Whether what the answer shows was confirmed as the newest: its staleness is then nothing.</summary>
     public bool IsFresh { get; set; }
 

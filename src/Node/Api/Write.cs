@@ -71,7 +71,7 @@ internal abstract class Write : Change
         var outcome = ((Proposal.Done)decision.Proposal!).Outcome;
         if (outcome is Outcome.Replayed replayed)
         {
-            request.IsReplayed = true;
+            request.IsReplayed = !request.HasOwnOutcome;
             outcome = replayed.First;
         }
 

@@ -271,6 +271,11 @@ internal sealed class Forwarder : IDisposable
             headers[name] = values.Count == 1 ? values.ToString() : new StringValues([.. values]);
         }
 
+        if (call.HasOwnOutcome)
+        {
+            headers.Remove(HeaderNames.Replayed);
+        }
+
         call.Api.Headers.SetForwarded(headers);
     }
 

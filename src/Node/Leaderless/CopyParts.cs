@@ -1,4 +1,5 @@
 using RaftCluster.Node.Routing;
+using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Leaderless;
 
@@ -19,6 +20,9 @@ internal sealed record CopyParts(LeaderlessOptions Options, TableRouter Tables, 
 
     /// <summary>Prepares the merge of a record into this node's copy.</summary>
     public Intake Admit(in CopyRequest write) => new(write, Gossip, Options);
+
+    /// <summary>Refuses a request for a dropped table. Asked after the other copies have answered, since they may be the first to know.</summary>
+    public RowOutcome? RefuseDropped(Table table) => Tables.IsDropped(table.Created) ? new RowOutcome.TableDropped() : null;
 
     /// <summary>Waits as long as work in the background may take for some bytes.</summary>
     public Task PaceAsync(long bytes, CancellationToken stop) => Task.Delay(TimeSpan.FromSeconds((double)bytes / Options.CompareRate), Time, stop);

@@ -39,7 +39,7 @@ internal sealed class CopyServer(CopyParts parts, AntiEntropy entropy, Transitio
         for (var at = 0; at < requests.Length; at++)
         {
             var (request, table) = (requests[at], CopyKey.TableOf(requests[at].Place));
-            if (parts.Tables.IsGone(table))
+            if (parts.Tables.IsDropped(table))
             {
                 answers[at] = CopyAnswer.Refuse(CopyRefusal.TableGone);
                 continue;

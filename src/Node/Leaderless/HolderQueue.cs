@@ -1,5 +1,7 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.Node.Routing;
+using RaftCluster.StateMachine.Copies;
 
 namespace RaftCluster.Node.Leaderless;
 
@@ -36,6 +38,7 @@ internal sealed class HolderQueue
     private readonly PeerChannel _channel;
     private readonly ICopyHolders _holders;
     private readonly Gossip _gossip;
+    private readonly TableRouter _tables;
     private readonly TimeProvider _time;
     private readonly ITimer _starter;
     private readonly ITimer _watch;
@@ -49,9 +52,9 @@ internal sealed class HolderQueue
     private long _failedAt;
 
     /// <summary>Makes the queue to a node.</summary>
-    public HolderQueue(string to, PeerChannel channel, ICopyHolders holders, Gossip gossip, TimeProvider time)
+    public HolderQueue(string to, PeerChannel channel, ICopyHolders holders, Gossip gossip, TableRouter tables, TimeProvider time)
     {
-        (_to, _channel, _holders, _gossip, _time) = (to, channel, holders, gossip, time);
+        (_to, _channel, _holders, _gossip, _tables, _time) = (to, channel, holders, gossip, tables, time);
         // The timers outlive the request that came first, and must not keep its trace.
         using var detached = ExecutionContext.SuppressFlow();
         _starter = time.CreateTimer(_ => Start(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
@@ -165,6 +168,11 @@ internal sealed class HolderQueue
         Send(Finish(taken, answers));
         for (var at = 0; at < taken.Count; at++)
         {
+            if (answers is not null && answers[at].IsRefused(CopyRefusal.TableGone))
+            {
+                _tables.NoteDropped(CopyKey.TableOf(taken[at].Request.Place));
+            }
+
             if (answers is null || !answers[at].IsRefused(CopyRefusal.TooMuch))
             {
                 taken[at].Waiter.Take(taken[at].Copy, answers?[at]);

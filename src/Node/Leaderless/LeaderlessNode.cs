@@ -36,7 +36,7 @@ internal sealed class LeaderlessNode : ICopyDuties, IAsyncDisposable
         Tables = new TableRouter(store);
         _own = new OwnCopy(options.Data, holders, Tables, time, logger);
         var gossip = new Gossip(options, holders, _own);
-        _parts = new CopyParts(options, Tables, _own, gossip, new CopyPeers(holders, gossip, time), time);
+        _parts = new CopyParts(options, Tables, _own, gossip, new CopyPeers(holders, gossip, Tables, time), time);
         _entropy = new AntiEntropy(_parts, logger);
         _handOff = new HandOff(_parts, _entropy.Demand);
         var transition = new Transition(_parts, _entropy);
@@ -74,6 +74,9 @@ internal sealed class LeaderlessNode : ICopyDuties, IAsyncDisposable
 
     /// <summary>What each node has of them.</summary>
     public CopySurvey Survey { get; }
+
+    /// <summary>Waits until the other copies know of a drop.</summary>
+    public DropBarrier Drops => new(_parts);
 
     /// <summary>What it counts.</summary>
     public CopyMeasures Measures => _parts.Measures;

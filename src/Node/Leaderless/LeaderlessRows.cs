@@ -28,8 +28,10 @@ internal sealed class LeaderlessRows(CopyParts parts, Quorums quorums, Transitio
         terms = terms.In(table);
         terms = terms.R == 1 && all.Own >= 0 && transition.IsWanted(all) ? new RowTerms(R: 2, Sloppy: true) : terms;
         var gathered = await quorums.GatherAsync(copy, place, terms, isWrite: false, cancellation).ConfigureAwait(false);
-        return parts.Measures.Count(
-            TooFew(gathered.Answered, gathered.Quorum) ?? await RepairAsync(copy, place, gathered, cancellation).ConfigureAwait(false) ?? Show(table, place, gathered.Merged));
+        return parts.Measures.Count(parts.RefuseDropped(table)
+            ?? TooFew(gathered.Answered, gathered.Quorum)
+            ?? await RepairAsync(copy, place, gathered, cancellation).ConfigureAwait(false)
+            ?? Show(table, place, gathered.Merged));
     }
 
     /// <summary>Writes a row.</summary>
@@ -54,7 +56,10 @@ internal sealed class LeaderlessRows(CopyParts parts, Quorums quorums, Transitio
         var gathered = await quorums.GatherAsync(copy, place, terms, isWrite: true, cancellation).ConfigureAwait(false);
         var row = CopyRecord.Read(gathered.Merged);
         var live = ShownRow.Live(row, parts.Clock.Now);
-        if ((TooFew(gathered.Answered, gathered.Quorum) ?? Refuse(table.Definition.Conflicts, row, live.Count, value is null, seen)) is { } refusal)
+        var refusal = parts.RefuseDropped(table)
+            ?? TooFew(gathered.Answered, gathered.Quorum)
+            ?? Refuse(table.Definition.Conflicts, row, live.Count, value is null, seen);
+        if (refusal is not null)
         {
             return parts.Measures.Count(refusal);
         }
@@ -80,6 +85,12 @@ internal sealed class LeaderlessRows(CopyParts parts, Quorums quorums, Transitio
         if (having == 1 && quorum.All.Own >= 0 && transition.IsWanted(quorum.All))
         {
             having = await PassOnAsync(copy, request, cancellation).ConfigureAwait(false);
+        }
+
+        if (having < quorum.All.Majority && parts.Tables.IsDropped(table.Created))
+        {
+            // The drop may be older than this write, and the copies that took it only lag.
+            having = 0;
         }
 
         var (copies, isEnough) = (new CopyCount(having, quorum.All.Nodes.Length), having >= quorum.Needed && gathered.Answered >= gathered.Quorum.Needed);

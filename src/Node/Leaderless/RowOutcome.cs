@@ -69,6 +69,9 @@ internal abstract record RowOutcome
     /// <summary>The row's record would pass its limits. Nothing was done.</summary>
     public sealed record TooLarge : RowOutcome;
 
+    /// <summary>The table is dropped, though this node may have yet to apply that. Nothing was done.</summary>
+    public sealed record TableDropped : RowOutcome;
+
     /// <summary>This node's disk is below its reserve. Nothing was done.</summary>
     public sealed record DiskLow : RowOutcome;
 }

@@ -45,6 +45,11 @@ internal sealed class RowPages(CopyParts parts)
             var ownCounts = all.Own >= 0 && quorum.Trusts(copy.Tables.StandingOf(table.Created));
             var own = ownCounts ? CopyPage.Read(copy, range) : new CopyPage(range, []);
             var pages = await GatherAsync(quorum, own, ownCounts ? [own] : [], cancellation).ConfigureAwait(false);
+            if (parts.RefuseDropped(table) is { } dropped)
+            {
+                return (null, dropped);
+            }
+
             if (parts.Gossip.Holders.Configuration == all.Configuration)
             {
                 return quorum.IsMetBy(pages.Count) ? (Show(keys, range, pages), null) : (null, new RowOutcome.TooFewCopies(pages.Count, quorum.Needed, all.Nodes.Length));

@@ -1,4 +1,5 @@
 using System.Collections.Frozen;
+using System.Collections.Immutable;
 using System.Text;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
@@ -13,18 +14,36 @@ internal sealed class TableRouter(IStateMachine store)
 {
     private readonly Definitions _definitions = new();
     private Known _known = new(-1, 0, FrozenDictionary<string, Table>.Empty, FrozenDictionary<long, Table>.Empty);
+    private ImmutableHashSet<long> _droppedElsewhere = [];
 
     /// <summary>The tables without a leader.</summary>
     public IReadOnlyCollection<Table> Leaderless => Newest().ByName.Values;
 
     /// <summary>Finds a table without a leader.</summary>
     /// <param name="name">Its name.</param>
-    /// <returns>Null when the leader serves it, or there is none.</returns>
-    public Table? FindLeaderless(string name) => Newest().ByName.GetValueOrDefault(name);
+    /// <returns>Null when the leader serves it, or there is none, or only the leader can tell what has its name now.</returns>
+    public Table? FindLeaderless(string name) =>
+        Newest().ByName.GetValueOrDefault(name) is { } table && !_droppedElsewhere.Contains(table.Created) ? table : null;
 
     /// <summary>Whether a table without a leader was dropped, as far as this node has applied what was decided.</summary>
     /// <param name="created">The revision that made it.</param>
-    public bool IsGone(long created) => Newest() is var known && created <= known.Revision && !known.ByRevision.ContainsKey(created);
+    public bool IsGone(long created) => Newest() is var known
+        && created <= known.Revision
+        && !known.ByRevision.ContainsKey(created)
+        && (known.Version > 0 || !IsDefined(created));
+
+    /// <summary>Whether this node or another one has applied the drop of the table that a revision made.</summary>
+    public bool IsDropped(long created) => _droppedElsewhere.Contains(created) || IsGone(created);
+
+    /// <summary>Notes that another node has applied a table's drop. A drop is final: a new table of that name has another revision.</summary>
+    public void NoteDropped(long created) => ImmutableInterlocked.Update(ref _droppedElsewhere, static (all, one) => all.Add(one), created);
+
+    /// <summary>The store shows its first such table a moment before it raises the version, and others believe a "gone" for good.</summary>
+    private bool IsDefined(long created)
+    {
+        using var rows = store.Read();
+        return rows.Range(SystemTables.Tables, KeyRange.All, rows.Position.Revision).Any(row => row.Created == created);
+    }
 
     private Known Newest()
     {

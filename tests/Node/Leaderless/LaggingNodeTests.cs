@@ -1,12 +1,16 @@
+using RaftCluster.Node.Leaderless;
+using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Node.Leaderless;
 
-/// <summary>A node that has yet to hear of a table without a leader.</summary>
+/// <summary>A node that has yet to hear that a table without a leader was made or dropped.</summary>
 public sealed class LaggingNodeTests
 {
     private const string Table = "/v1/tables/carts";
     private const string Row = Table + "/rows/42";
+
+    private static readonly RowOutcome Dropped = new RowOutcome.TableDropped();
 
     [Fact]
     public async Task A_delete_does_not_look_for_the_row_in_the_log()
@@ -40,6 +44,76 @@ public sealed class LaggingNodeTests
 
         Assert.Equal(status, (await follower.SendAsync("DELETE", Row, null, header)).Status);
         Assert.Equal(statusOfRead, (await leader.GetAsync(Row)).Status);
+    }
+
+    [Theory]
+    [InlineData("Raft-Durability: quorum", 404)]
+    [InlineData("If-Match: *", 412)]
+    public async Task Delete_of_an_absent_row_on_a_lagging_follower_is_a_replay_only_the_second_time(string header, int status)
+    {
+        var pair = await TestNode.PairAsync(options => options with { Wait = TimeSpan.FromMinutes(5) });
+        await using var leader = pair.Leader;
+        await using var follower = pair.Follower;
+        follower.Consensus.ForwardsProposals = true;
+        await leader.SendAsync("PUT", Table, "{}");
+        await follower.GetAsync(Table);
+        follower.Consensus.IsCutOff = true;
+        await leader.SendAsync("PUT", "/v1/kv/other", "1");
+
+        var first = await follower.SendAsync("DELETE", Row, null, "Idempotency-Key: once", header);
+        var second = await follower.SendAsync("DELETE", Row, null, "Idempotency-Key: once", header);
+
+        Assert.Equal((status, null), (first.Status, first["Raft-Replayed"]));
+        Assert.Equal((status, "true"), (second.Status, second["Raft-Replayed"]));
+    }
+
+    [Fact]
+    public async Task Node_told_by_another_copy_that_the_table_is_dropped_serves_it_no_more()
+    {
+        await using var copies = TestCopies.Start(3);
+        var (node, table, one) = (copies[3].Node, copies[3].Table, new RowTerms(W: 1, R: 1));
+        var (key, cancellation) = ("42"u8.ToArray(), TestContext.Current.CancellationToken);
+        copies[1].Drop();
+        copies[2].Drop();
+
+        Assert.Equal(Dropped, await node.Rows.WriteAsync(table, key, key, 0, null, new RowTerms(Sloppy: true), cancellation));
+        Assert.Equal(Dropped, await node.Rows.WriteAsync(table, key, key, 0, null, one, cancellation));
+        Assert.Equal(Dropped, await node.Rows.ReadAsync(table, key, one, cancellation));
+        Assert.Equal(Dropped, (await node.Pages.ReadAsync(table, KeyRange.All, descending: false, one, cancellation)).Refusal);
+    }
+
+    [Fact]
+    public async Task Drop_is_done_only_when_no_majority_takes_writes()
+    {
+        await using var copies = TestCopies.Start(3);
+        var (drops, table) = (copies[1].Node.Drops, copies[1].Table.Created);
+        copies[2].IsAway = copies[3].IsAway = true;
+        copies[1].Drop();
+        using var soon = new CancellationTokenSource(TimeSpan.FromMilliseconds(100));
+        Assert.False(await drops.WaitAsync(table, TimeSpan.Zero, soon.Token));
+
+        var waiting = drops.WaitAsync(table, TimeSpan.Zero, TestContext.Current.CancellationToken);
+        copies[2].IsAway = false;
+        copies[2].Drop();
+
+        Assert.True(await waiting);
+    }
+
+    [Fact]
+    public async Task Write_on_a_follower_that_only_heard_of_the_drop_reaches_the_new_table()
+    {
+        var pair = await TestNode.PairAsync(options => options with { Wait = TimeSpan.FromMinutes(5) });
+        await using var leader = pair.Leader;
+        await using var follower = pair.Follower;
+        var created = (await leader.SendAsync("PUT", Table, """{"leaderless":{"w":1}}""")).Revision;
+        await follower.GetAsync(Table);
+        follower.Consensus.IsCutOff = true;
+        await leader.SendAsync("DELETE", Table);
+        await leader.SendAsync("PUT", Table, "{}");
+        follower.Services.Leaderless!.Tables.NoteDropped(created);
+
+        Assert.Equal(201, (await follower.SendAsync("PUT", Row, "{}")).Status);
+        Assert.Equal(200, (await leader.GetAsync(Row)).Status);
     }
 
     [Fact]

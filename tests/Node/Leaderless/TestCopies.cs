@@ -75,7 +75,7 @@ internal sealed class TestCopies : IAsyncDisposable
     }
 
     /// <summary>Drops the table.</summary>
-    public void Drop() => _nodes.ForEach(node => node.Store.Do(new Operation.Delete(SystemTables.Tables, "carts"u8.ToArray())));
+    public void Drop() => _nodes.ForEach(node => node.Drop());
 
     public async ValueTask DisposeAsync()
     {
@@ -147,6 +147,8 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
 
     public void Define(string definition) => Store.Do(
         new Operation.Put(SystemTables.Tables, "carts"u8.ToArray(), Encoding.UTF8.GetBytes(definition), SystemTables.ContentType));
+
+    public void Drop() => Store.Do(new Operation.Delete(SystemTables.Tables, "carts"u8.ToArray()));
 
     public void Begin() => _node = new LeaderlessNode(new LeaderlessOptions(_name, _data) { IsDiskLow = () => IsDiskLow }, this, Store, Time, NullLogger.Instance);
 

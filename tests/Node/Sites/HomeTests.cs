@@ -48,6 +48,26 @@ public sealed class HomeTests
     }
 
     [Fact]
+    public async Task Write_repeated_at_its_home_is_marked_as_replayed()
+    {
+        await using var eu = await TestSites.StartAsync("eu");
+        await using var us = await TestSites.StartAsync("us");
+        await ShareAsync(eu, us, """{"":"eu"}""");
+        (string Method, string Target, string? Body)[] writes =
+        [
+            ("DELETE", Patiently, null),
+            ("PUT", Patiently, "{}"),
+            ("POST", "/v1/txn?wait=60s", """{"then":[{"op":"delete","table":"accounts","key":"ada"}]}"""),
+        ];
+
+        foreach (var (method, target, body) in writes)
+        {
+            Assert.Null((await us.SendAsync(method, target, body, $"Idempotency-Key: {method}"))["Raft-Replayed"]);
+            Assert.Equal("true", (await us.SendAsync(method, target, body, $"Idempotency-Key: {method}"))["Raft-Replayed"]);
+        }
+    }
+
+    [Fact]
     public async Task A_home_that_is_away_takes_no_writes_until_its_rows_are_taken_from_it()
     {
         await using var us = await TestSites.StartAsync("us");

@@ -17,6 +17,9 @@ internal static class CopyRefusals
             $"{few.Answered} of {few.Of} copies answer and are complete, and {few.Needed} are needed; nothing was done. "
             + "Smaller numbers, w=1 and r=1, go on with what is there, and promise less")
         { Retryable = true },
+        RowOutcome.TableDropped => new Problem(
+            ProblemCode.TooFewCopies, "the table was dropped, and its copies are gone; nothing was done. Ask again if a new table has its name")
+        { Retryable = true },
         RowOutcome.Unconfirmed late => new Problem(
             ProblemCode.CopiesTimeout,
             $"the write is on {late.Having} of {late.Of} disks, and {late.Needed} were asked for: it may reach the others later, or never. "

@@ -1,6 +1,7 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Routing;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
@@ -32,6 +33,7 @@ internal abstract class ForwardedProposal
             default:
                 if (!await CanConcludeAsync(request, answers, deadline))
                 {
+                    request.HasOwnOutcome |= answers is [Proposal.Done { Outcome: not Outcome.Replayed }];
                     return null;
                 }
 

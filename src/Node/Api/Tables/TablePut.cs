@@ -56,35 +56,6 @@ internal sealed class TablePut(string table, TableDefinition wanted, bool isForc
     };
 }
 
-/// <summary>Removes a table and all of its rows, in one revision.</summary>
-internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(table, KeyRange.All)
-{
-    /// <inheritdoc/>
-    protected override Transaction First
-    {
-        get
-        {
-            var key = Encoding.UTF8.GetBytes(TableName);
-            return new Transaction(
-                [],
-                Condition.From(SystemTables.Tables, key, when) is { } condition ? [condition] : [],
-                [new Operation.Delete(SystemTables.Tables, key)],
-                [new Operation.Range(SystemTables.Tables, key, (byte[])[.. key, 0], Limit: 1, KeysOnly: true)]);
-        }
-    }
-
-    /// <inheritdoc/>
-    public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
-    {
-        Outcome.Transacted { Succeeded: true, Results: [OperationResult.Deleted { Existed: true }, OperationResult.RangeDeleted rows] } done =>
-            new Result.Dropped(done.Revision, rows.Count),
-        Outcome.Transacted { Succeeded: true } absent =>
-            new Result.Refused(TableChecks.Absent(TableName) with { Revision = absent.Revision }),
-        Outcome.Transacted { Succeeded: false } refused => new Result.Refused(TableRefusal.Of(request, refused)),
-        _ => throw new InvariantException($"no answer for {outcome}"),
-    };
-}
-
 /// <summary>What a write of a definition is refused with when its precondition does not hold.</summary>
 internal static class TableRefusal
 {

@@ -141,6 +141,7 @@ internal sealed partial class HomeRequest(Call call, SiteRow site, byte[] key, s
                     client.Avoid(url);
                 }
 
+                call.IsReplayed |= answer.Headers.Contains(HeaderNames.Replayed);
                 return (answer, null);
             }
             catch (Exception failed) when (failed is HttpRequestException or IOException or OperationCanceledException or LinkFault)

@@ -1,0 +1,58 @@
+using System.Text;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>Removes a table and all of its rows, in one revision.</summary>
+internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(table, KeyRange.All)
+{
+    private static readonly TimeSpan _longestForAll = TimeSpan.FromSeconds(1);
+
+    /// <inheritdoc/>
+    protected override Transaction First
+    {
+        get
+        {
+            var key = Encoding.UTF8.GetBytes(TableName);
+            return new Transaction(
+                [],
+                Condition.From(SystemTables.Tables, key, when) is { } condition ? [condition] : [],
+                [new Operation.Delete(SystemTables.Tables, key)],
+                [new Operation.Range(SystemTables.Tables, key, (byte[])[.. key, 0], Limit: 1, KeysOnly: true)]);
+        }
+    }
+
+    /// <inheritdoc/>
+    public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
+    {
+        Outcome.Transacted { Succeeded: true, Results: [OperationResult.Deleted { Existed: true }, OperationResult.RangeDeleted rows] } done =>
+            AfterCopies(request, new Result.Dropped(done.Revision, rows.Count)),
+        Outcome.Transacted { Succeeded: true } absent =>
+            new Result.Refused(TableChecks.Absent(TableName) with { Revision = absent.Revision }),
+        Outcome.Transacted { Succeeded: false } refused => new Result.Refused(TableRefusal.Of(request, refused)),
+        _ => throw new InvariantException($"no answer for {outcome}"),
+    };
+
+    /// <summary>The log does not order the writes of a table without a leader, so its drop is done only when the copies know of it.</summary>
+    private Result AfterCopies(RequestContext request, Result.Dropped dropped)
+    {
+        using var rows = request.Node.Store.Read();
+        var before = dropped.Revision - 1;
+        return before >= rows.OldestRevision && request.Node.Definitions.Find(rows, TableName, before) is { Definition.Leaderless: not null } old
+            ? new Result.Pending(AwaitCopiesAsync(request, old.Created, dropped))
+            : dropped;
+    }
+
+    private static async Task<Result> AwaitCopiesAsync(RequestContext request, long created, Result.Dropped dropped)
+    {
+        using var deadline = request.StartDeadline();
+        var forAll = TimeSpan.FromTicks(Math.Min(_longestForAll.Ticks, deadline.Left.Ticks / 2));
+        return await request.Node.Leaderless!.Drops.WaitAsync(created, forAll, deadline.Token)
+            ? dropped
+            : new Result.Refused(new Problem(ProblemCode.DurabilityTimeout, "the table is dropped, but too few of its copies know that yet")
+            {
+                Outcome = ProblemOutcome.Applied,
+                Revision = dropped.Revision,
+            });
+    }
+}
