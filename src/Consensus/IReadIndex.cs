@@ -8,7 +8,7 @@ public interface IReadIndex
     /// follower asks) leads now. All callers who wait at the same moment share a round.
     /// </summary>
     /// <returns>
-    /// The log index that a linearizable read must wait for, and when the proof began on this node's monotonic clock;
+    /// The log index that a linearizable read must wait for, and when the round began on this node's monotonic clock;
     /// null when no leader could be confirmed before the deadline.
     /// </returns>
     ValueTask<ReadIndex?> ConfirmLeadershipAsync(CancellationToken cancellation);
@@ -22,7 +22,7 @@ public interface IReadIndex
     ValueTask WaitForRevisionAsync(long revision, CancellationToken cancellation);
 }
 
-/// <summary>A proof of leadership.</summary>
-/// <param name="Index">A read that waits for this index sees every write that was acknowledged before the proof began.</param>
-/// <param name="BegunAt">When the proof began: a <see cref="TimeProvider.GetTimestamp"/> of this node.</param>
+/// <summary>The commit index of a leader that a quorum round has confirmed.</summary>
+/// <param name="Index">A read that waits for this index sees every write that was acknowledged before the round began.</param>
+/// <param name="BegunAt">When the round began: a <see cref="TimeProvider.GetTimestamp"/> of this node.</param>
 public readonly record struct ReadIndex(long Index, long BegunAt);

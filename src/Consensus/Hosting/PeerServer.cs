@@ -199,8 +199,8 @@ internal sealed partial class PeerServer(
                 return Frame.VoteReply(await _duties!.VoteAsync(caller, Frame.ReadVote(frame.Body.Span), token).ConfigureAwait(false));
 
             case (PeerChannel.Questions, FrameKind.Confirm):
-                var proof = await _duties!.ReadIndexAsync(token).ConfigureAwait(false) ?? default;
-                return Frame.Numbers(FrameKind.ConfirmReply, proof.Index, proof.LastIndex, clocks.Now);
+                var readIndex = await _duties!.ReadIndexAsync(token).ConfigureAwait(false) ?? default;
+                return Frame.Numbers(FrameKind.ConfirmReply, readIndex.Index, readIndex.LastIndex, clocks.Now);
 
             case (PeerChannel.Orders, FrameKind.TakeOver):
                 var refusal = await _duties!.TakeOverAsync(new FrameReader(frame.Body.Span).Int64(), token).ConfigureAwait(false);

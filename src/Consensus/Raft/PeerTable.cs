@@ -5,7 +5,7 @@ namespace RaftCluster.Node.Consensus.Raft;
 
 /// <summary>
 /// The members as this node calls them now. Replaced whole when the configuration changes; who enumerates it gets the voters,
-/// for votes, commits and proofs are theirs.
+/// for votes, commits and read indexes are theirs.
 /// </summary>
 /// <param name="make">The <see cref="Factory"/>, if it is known already.</param>
 internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOnlyList<PeerMember>

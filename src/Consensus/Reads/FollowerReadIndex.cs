@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Consensus.Reads;
 
 /// <summary>
 /// A follower's questions to the leader: one at a time, each for all who wait at the moment it is sent, like the
-/// leader's own proof.
+/// leader's own read index.
 /// </summary>
 internal sealed class FollowerReadIndex(PeerTable peers)
 {

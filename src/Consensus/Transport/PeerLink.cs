@@ -92,10 +92,10 @@ internal sealed class PeerLink : IPeerLink
     public async ValueTask<ReadIndexReply?> ConfirmAsync(CancellationToken token)
     {
         var asked = _clocks.Asked;
-        var (proof, clock) = await _questions.AskAsync(
+        var (readIndex, clock) = await _questions.AskAsync(
             Frame.Numbers(FrameKind.Confirm), FrameKind.ConfirmReply, ReadConfirmReply, _entriesLimit, token).ConfigureAwait(false);
         _clocks.Observe(_to, clock, asked);
-        return proof;
+        return readIndex;
     }
 
     public ValueTask<SnapshotReply> SendSnapshotAsync(ReadOnlyMemory<byte> frame, TimeSpan limit, CancellationToken token) =>
@@ -151,10 +151,10 @@ internal sealed class PeerLink : IPeerLink
     private static string? ReadTakeOverReply(ReadOnlyMemory<byte> body) =>
         body.IsEmpty ? null : System.Text.Encoding.UTF8.GetString(body.Span);
 
-    private static (ReadIndexReply? Proof, long Clock) ReadConfirmReply(ReadOnlyMemory<byte> body)
+    private static (ReadIndexReply? ReadIndex, long Clock) ReadConfirmReply(ReadOnlyMemory<byte> body)
     {
         var reader = new FrameReader(body.Span);
-        var proof = new ReadIndexReply(reader.Int64(), reader.Int64());
-        return (proof.Index > 0 ? proof : null, reader.Remaining > 0 ? reader.Int64() : 0);
+        var readIndex = new ReadIndexReply(reader.Int64(), reader.Int64());
+        return (readIndex.Index > 0 ? readIndex : null, reader.Remaining > 0 ? reader.Int64() : 0);
     }
 }

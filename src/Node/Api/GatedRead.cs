@@ -3,8 +3,12 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>A read that is answered once the read gate has opened.</summary>
-internal abstract class GatedRead : RowsQuery
+internal abstract class GatedRead : RowsQuery, IAuthorizable
 {
+    /// <inheritdoc/>
+    /// <remarks>A kind of request that does not name its keys is for administrators alone.</remarks>
+    public virtual Problem? Authorize(RequestContext request, Caller caller) => caller.Require(Right.Admin);
+
     /// <summary>The request's body, for a request that must go on to the leader.</summary>
     public virtual ReadOnlyMemory<byte> Body => default;
 

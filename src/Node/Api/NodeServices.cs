@@ -65,6 +65,8 @@ internal class NodeServices
     /// <summary>What the node measures of itself.</summary>
     public required NodeDiagnosis Diagnosis { get; init; }
 
+    public MemberSurvey Survey { get; } = new();
+
     /// <summary>The links to other clusters; null before there are any.</summary>
     public SiteKeeper? Sites { get; set; }
 

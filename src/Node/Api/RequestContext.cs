@@ -19,6 +19,9 @@ internal abstract class RequestContext
     /// <summary>Who asks; null when nobody needs a token, or not for this.</summary>
     public Caller? Caller { get; set; }
 
+    /// <summary>A lease that the caller was found to be allowed; 0 for none. Finding that out may read all of the lease's rows.</summary>
+    public long AllowedLease { get; set; }
+
     /// <summary>Whether it was sent on and no answer came: what it asked for may have been done.</summary>
     public bool MayBeDone { get; set; }
 

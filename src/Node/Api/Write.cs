@@ -31,8 +31,12 @@ internal abstract class Change
 }
 
 /// <summary>The one thing that a request wants changed.</summary>
-internal abstract class Write : Change
+internal abstract class Write : Change, IAuthorizable
 {
+    /// <inheritdoc/>
+    /// <remarks>A kind of request that does not name its keys is for administrators alone.</remarks>
+    public virtual Problem? Authorize(RequestContext request, Caller caller) => caller.Require(Right.Admin);
+
     /// <summary>
     /// Whether a write that came before under the same key is done again, without the key, and not answered as it was the first
     /// time: where doing it twice comes to the same, and what came of it then says nothing of now.

@@ -3,7 +3,7 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Node.Consistency;
 
 /// <summary>
-/// The newest proof of leadership whose index this node has applied. Every write acknowledged before that proof
+/// The newest read index that this node has applied. Every write acknowledged before its round
 /// began is here, so the time since then is an upper bound of how far behind this copy is.
 /// </summary>
 public sealed class Freshness(TimeProvider time)

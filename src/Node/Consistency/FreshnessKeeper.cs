@@ -1,12 +1,12 @@
 namespace RaftCluster.Node.Consistency;
 
 /// <summary>
-/// Asks for a proof of leadership when no read has lately, so that an idle node knows how fresh it is and a bounded
+/// Asks for a read index when no read has lately, so that an idle node knows how fresh it is and a bounded
 /// read is usually served at once.
 /// </summary>
 public sealed class FreshnessKeeper : IAsyncDisposable
 {
-    /// <summary>How old the newest proof may become before a new one is asked for.</summary>
+    /// <summary>How old the newest read index may become before a new one is asked for.</summary>
     public static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
 
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(1);
@@ -40,7 +40,7 @@ public sealed class FreshnessKeeper : IAsyncDisposable
 
                 using var limit = new CancellationTokenSource(_timeLimit, time);
                 using var expiry = CancellationTokenSource.CreateLinkedTokenSource(stop, limit.Token);
-                // A proof that does not come is no event: the staleness grows, and that is what readers are told.
+                // A read index that does not come is no event: the staleness grows, and that is what readers are told.
                 await gate.ConfirmAsync(expiry.Token);
             }
         }

@@ -22,7 +22,7 @@ internal sealed class EtcdMethods
     public EtcdMethods(Http.HttpServices api)
     {
         var headers = new EtcdHeaders(api.Options.Node, api.History, api.Consensus);
-        var proposals = new Proposals(api);
+        var proposals = new EtcdProposals(api);
         _leader = new LeaderCalls(api);
         var rows = new KeyValueService(api, headers, proposals);
         AddRows(rows);

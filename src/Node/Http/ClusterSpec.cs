@@ -137,7 +137,7 @@ internal static class ClusterSpec
         [
             new(
                 200,
-                $"Each member's status, or the reason why it did not answer within {ClusterSurvey.TimeLimit.TotalSeconds} s.",
+                $"Each member's status, or the reason why it did not answer within {Api.MemberSurvey.TimeLimit.TotalSeconds} s.",
                 Body.Json(_clusterNodes)),
         ],
     };

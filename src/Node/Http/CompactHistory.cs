@@ -1,7 +1,6 @@
 using System.Text.Json;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Configuration;
-using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;
 
@@ -13,7 +12,7 @@ internal static class CompactHistory
 {
     private const string Member = HistoryCompaction.Member;
     private const string Raise = HistoryCompaction.Raise;
-    private const string Age = "olderThan";
+    private const string Age = HistoryCompaction.Age;
 
     /// <summary>Answers the request.</summary>
     public static async ValueTask AnswerAsync(Call call)
@@ -84,14 +83,6 @@ internal static class CompactHistory
             }
         }
 
-        return (revision > 0, age is not null) switch
-        {
-            (false, true) when raises => Problem.Malformed(Raise, $"'{Raise}' goes with '{Member}'"),
-            (true, false) when raises && revision > Operation.Compact.HighestRaise =>
-                Problem.Malformed(Member, $"a revision can be raised to {Operation.Compact.HighestRaise} at most"),
-            (true, true) => Problem.Malformed(Age, $"'{Member}' and '{Age}' can't both be stated"),
-            (false, false) => Problem.Malformed(Member, "revision is missing: the oldest one that stays readable"),
-            _ => null,
-        };
+        return HistoryCompaction.Check(revision, age, raises);
     }
 }

@@ -10,9 +10,6 @@ internal sealed class HttpServices : NodeServices
 
     public required Forwarder Forwarder { get; init; }
 
-    /// <summary>What all members say of themselves.</summary>
-    public ClusterSurvey Survey { get; } = new();
-
     /// <summary>Keeps other sites' pages away; null when whoever has no token is kept away.</summary>
     public BrowserGuard? Browsers { get; init; }
 

@@ -52,7 +52,7 @@ internal struct QueryParameters
                 return Problem.Malformed(name, $"the value of {name} is malformed: percent-encoded UTF-8 is expected");
             }
 
-            if (!_lists.Contains(name) && parameters._parameters.Exists(parameter => parameter.Name == name))
+            if (!_lists.Contains(name) && parameters.Has(name))
             {
                 return Problem.Malformed(name, $"{name} is stated twice");
             }
@@ -64,7 +64,7 @@ internal struct QueryParameters
     }
 
     /// <summary>Whether a parameter is stated, and was not taken yet.</summary>
-    public readonly bool Has(string name) => _parameters?.Exists(parameter => parameter.Name == name) == true;
+    public readonly bool Has(string name) => IndexOf(name) >= 0;
 
     /// <summary>Takes a parameter's value.</summary>
     /// <returns>Null when it is not stated.</returns>
@@ -75,9 +75,23 @@ internal struct QueryParameters
     public readonly byte[]? TakeBytes(string name) =>
         TakeParameter(name) is { } parameter ? parameter.Bytes ?? Encoding.UTF8.GetBytes(parameter.Value) : null;
 
+    /// <summary>A lambda would allocate in each request, even in one without a query.</summary>
+    private readonly int IndexOf(string name)
+    {
+        for (var at = 0; at < _parameters?.Count; at++)
+        {
+            if (_parameters[at].Name == name)
+            {
+                return at;
+            }
+        }
+
+        return -1;
+    }
+
     private readonly Parameter? TakeParameter(string name)
     {
-        var at = _parameters?.FindIndex(parameter => parameter.Name == name) ?? -1;
+        var at = IndexOf(name);
         if (at < 0)
         {
             return null;

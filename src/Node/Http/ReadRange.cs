@@ -26,6 +26,10 @@ internal sealed class ReadRange(RangeQuery asked) : RowsRead
     }
 
     /// <inheritdoc/>
+    public override Problem? Authorize(RequestContext request, Caller caller) =>
+        RequestAccess.OfRead(request, asked.Table, asked.Range);
+
+    /// <inheritdoc/>
     public override ValueTask ShowAsync(Call call, IRowReader view)
     {
         if (RequestRouter.Leaderless(call.Api, asked.Table) is { } made)

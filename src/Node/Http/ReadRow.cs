@@ -24,6 +24,10 @@ internal sealed class ReadRow(string table, byte[] key) : RowsRead
     }
 
     /// <inheritdoc/>
+    public override Problem? Authorize(RequestContext request, Caller caller) =>
+        RequestAccess.OfKeys(request, TouchedKeys.Row(table, key, writes: false));
+
+    /// <inheritdoc/>
     public override ValueTask ShowAsync(Call call, IRowReader view)
     {
         using (view)

@@ -51,8 +51,8 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
             {
                 call.Verb = at;
                 call.IsOfRows = IsOfRows;
-                return call.Api.Authenticator is { } keeper && (call.IsWrite ? ToWrite : ToRead) is not Right.None and var right
-                    ? AdmitAsync(call, keeper, right)
+                return call.Api.Authenticator is { } authenticator && (call.IsWrite ? ToWrite : ToRead) is not Right.None and var right
+                    ? AdmitAsync(call, authenticator, right)
                     : ServeAsync(call);
             }
         }
@@ -63,14 +63,14 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
         { Allow = allow });
     }
 
-    private ValueTask AdmitAsync(Call call, Authenticator keeper, Right right)
+    private ValueTask AdmitAsync(Call call, Authenticator authenticator, Right right)
     {
         var shown = HttpCredentials.Of(call.Request, call.Api.Options.Security);
-        return keeper.Find(shown) is { } caller ? AdmitAsync(call, caller, right) : AskAsync();
+        return authenticator.Find(shown) is { } caller ? AdmitAsync(call, caller, right) : AskAsync();
 
         async ValueTask AskAsync()
         {
-            var (newest, problem) = await keeper.FindNewestAsync(shown);
+            var (newest, problem) = await authenticator.FindNewestAsync(shown);
             await (newest is null ? RefuseAsync(call, problem!) : AdmitAsync(call, newest, right));
         }
     }

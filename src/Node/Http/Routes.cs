@@ -31,32 +31,32 @@ internal static class Routes
         Get(ReadRow.AnswerAsync, RowSpec.Get),
         Put(WriteRow.PutAsync, RowSpec.Put),
         Delete(WriteRow.DeleteAsync, RowSpec.Delete))
-    { IsOfRows = true, ToRead = Right.Read, ToWrite = Right.Write, Limit = Authorization.OfRow };
+    { IsOfRows = true, ToRead = Right.Read, ToWrite = Right.Write, Limit = EarlyRefusal.OfRow };
 
     private static readonly Route _rows = new(
         "/v1/kv", Get(ReadRange.AnswerAsync, RangeSpec.Get), Delete(DeleteRange.AnswerAsync, RangeSpec.Delete))
-    { IsOfRows = true, ToRead = Right.Read, ToWrite = Right.Write, Limit = Authorization.OfRows };
+    { IsOfRows = true, ToRead = Right.Read, ToWrite = Right.Write, Limit = EarlyRefusal.OfRows };
 
     private static readonly Route _table = new(
         "/v1/tables/{table}",
         Get(ReadTable.AnswerAsync, TableSpec.Get),
         Put(Audited.As("table.define", WriteTable.PutAsync), TableSpec.Put),
         Delete(Audited.As("table.drop", WriteTable.DeleteAsync), TableSpec.Delete))
-    { ToRead = Right.Read, Limit = Authorization.OfTable };
+    { ToRead = Right.Read, Limit = EarlyRefusal.OfTable };
 
     private static readonly Route _tableRows = new(
         "/v1/tables/{table}/rows",
         Get(ServedBy.Table(ReadRange.AnswerAsync, CopiedRows.GetAsync), RangeSpec.GetInTable),
         Post(ServedBy.Table(WriteRow.PostAsync, CopiedRows.PostAsync), RowSpec.PostInTable),
         Delete(ServedBy.Table(DeleteRange.AnswerAsync, CopiedRows.DeleteAsync), RangeSpec.DeleteInTable))
-    { IsOfCopies = true, ForSites = SiteAccess.OfRows, IsOfRows = true, ToRead = Right.Read, ToWrite = Right.Write, Limit = Authorization.OfRows };
+    { IsOfCopies = true, ForSites = SiteAccess.OfRows, IsOfRows = true, ToRead = Right.Read, ToWrite = Right.Write, Limit = EarlyRefusal.OfRows };
 
     private static readonly Route _tableRow = new(
         "/v1/tables/{table}/rows/{key}",
         Get(ServedBy.Table(ReadRow.AnswerAsync, CopiedRow.GetAsync), RowSpec.GetInTable),
         Put(ServedBy.Table(WriteRow.PutAsync, CopiedRow.PutAsync), RowSpec.PutInTable),
         Patch(ServedBy.Table(WriteRow.PatchAsync, CopiedRow.PatchAsync), RowSpec.PatchInTable), Delete(ServedBy.Table(WriteRow.DeleteAsync, CopiedRow.DeleteAsync), RowSpec.DeleteInTable))
-    { IsOfCopies = true, ForSites = SiteAccess.OfRows, IsOfRows = true, ToRead = Right.Read, ToWrite = Right.Write, Limit = Authorization.OfRow };
+    { IsOfCopies = true, ForSites = SiteAccess.OfRows, IsOfRows = true, ToRead = Right.Read, ToWrite = Right.Write, Limit = EarlyRefusal.OfRow };
 
     private static readonly Route _tableCopies = new(
         "/v1/tables/{table}/copies",
@@ -69,14 +69,14 @@ internal static class Routes
         Get(ReadLease.AnswerAsync, LeaseSpec.Get),
         Put(KeepLease.AnswerAsync, LeaseSpec.Keep),
         Delete(EndLease.AnswerAsync, LeaseSpec.End))
-    { ToRead = Right.Read, ToWrite = Right.Write, Limit = Authorization.OfLease };
+    { ToRead = Right.Read, ToWrite = Right.Write, Limit = EarlyRefusal.OfLease };
 
     private static readonly Route _lock = new(
         "/v1/locks/{name}",
         Get(ReadLock.AnswerAsync, LockSpec.Get),
         Put(AcquireLock.AnswerAsync, LockSpec.Acquire),
         Delete(ReleaseLock.AnswerAsync, LockSpec.Release))
-    { ToRead = Right.Read, ToWrite = Right.Write, Limit = Authorization.OfLock };
+    { ToRead = Right.Read, ToWrite = Right.Write, Limit = EarlyRefusal.OfLock };
 
     private static readonly Route _token = new(
         "/v1/tokens/{name}",
@@ -99,7 +99,7 @@ internal static class Routes
 
     /// <summary>The change feed: its answers have no end.</summary>
     public static Route Changes { get; } = new("/v1/changes", Get(ReadChanges.AnswerAsync, FeedSpec.Follow))
-    { ToRead = Right.Read, Limit = Authorization.OfFeed };
+    { ToRead = Right.Read, Limit = EarlyRefusal.OfFeed };
 
     private static readonly Route _console = new("/ui/{file}", Get(ConsoleFile.AnswerAsync, ConsoleSpec.GetFile)) { ToRead = Right.None };
 
@@ -113,13 +113,13 @@ internal static class Routes
         new("/v1/conflicts", Get(ConflictList.AnswerAsync, ConflictSpec.List)) { ToRead = Right.Read, Limit = ConflictList.Limit },
         new("/v1/tables", Get(ReadTables.AnswerAsync, TableSpec.List)) { ToRead = Right.Read },
         new("/v1/txn", Post(Transact.AnswerAsync, TransactionSpec.Post))
-        { ForSites = SiteAccess.OfTransactions, IsOfRows = true, ToWrite = Right.Read, Limit = Authorization.OfNone },
+        { ForSites = SiteAccess.OfTransactions, IsOfRows = true, ToWrite = Right.Read, Limit = EarlyRefusal.OfNone },
         new("/v1/batch", Post(PostBatch.AnswerAsync, BatchSpec.Post))
-        { ForSites = SiteAccess.OfTransactions, IsOfRows = true, ToWrite = Right.Write, Limit = Authorization.OfNone },
+        { ForSites = SiteAccess.OfTransactions, IsOfRows = true, ToWrite = Right.Write, Limit = EarlyRefusal.OfNone },
         new("/v1/sites", Get(SiteList.AnswerAsync, SiteSpec.List)) { ToRead = Right.Monitor },
         new("/v1/tokens", Get(ReadTokens.AnswerAsync, TokenSpec.List)),
-        new("/v1/leases", Post(GrantLease.AnswerAsync, LeaseSpec.Grant)) { ToWrite = Right.Write, Limit = Authorization.OfNone },
-        new("/v1/locks", Get(ReadLocks.AnswerAsync, LockSpec.List)) { ToRead = Right.Read, Limit = Authorization.OfLocks },
+        new("/v1/leases", Post(GrantLease.AnswerAsync, LeaseSpec.Grant)) { ToWrite = Right.Write, Limit = EarlyRefusal.OfNone },
+        new("/v1/locks", Get(ReadLocks.AnswerAsync, LockSpec.List)) { ToRead = Right.Read, Limit = EarlyRefusal.OfLocks },
         new("/v1/cluster", Get(ClusterView.AnswerAsync, ClusterSpec.Get)) { ToRead = Right.Monitor },
         new("/v1/cluster/nodes", Get(ClusterSurvey.AnswerAsync, ClusterSpec.Survey)) { ToRead = Right.Monitor },
         new(

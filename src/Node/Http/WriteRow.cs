@@ -90,7 +90,7 @@ internal static class WriteRow
 
             Write Put(string? type) => lease != default
                 ? new LeasedPut(table, key, copy, type, lease, call.Terms.When)
-                : new RowWrite(EntryCodec.EncodePut(table, key, new ReadOnlySequence<byte>(copy), type, call.Terms.When));
+                : new RowWrite(key, EntryCodec.EncodePut(table, key, new ReadOnlySequence<byte>(copy), type, call.Terms.When));
         }
 
         var length = (int)value.Length;
@@ -98,7 +98,7 @@ internal static class WriteRow
         call.Request.BodyReader.AdvanceTo(value.End);
 
         // The value is the transaction's tail, so a request that must go on to the leader needs no other copy.
-        await WritePath.RunAsync(call, new RowWrite(transaction), transaction.AsMemory(transaction.Length - length));
+        await WritePath.RunAsync(call, new RowWrite(key, transaction), transaction.AsMemory(transaction.Length - length));
     }
 
     private static async ValueTask PostValueAsync(Call call, string table, LeaseTerm lease)

@@ -25,8 +25,8 @@ internal sealed partial class AntiEntropy(CopyParts parts, ILogger logger)
 
     /// <summary>Whether this copy has all that a majority had when they heard of the present members: so every write that was acknowledged before.</summary>
     public bool IsSettled(CopyHolders all) => parts.Tables.Leaderless.All(table =>
-        parts.Own.Open().Tables.StandingOf(table.Created) != Standing.Incomplete
-        && Count(all, table.Created, pass => pass.Result.Standing != Standing.Incomplete) >= all.Majority - (all.Own < 0 ? 0 : 1));
+        parts.Own.Open().Tables.CompletenessOf(table.Created) != Completeness.Incomplete
+        && Count(all, table.Created, pass => pass.Result.Completeness != Completeness.Incomplete) >= all.Majority - (all.Own < 0 ? 0 : 1));
 
     /// <summary>Whether a majority of the other voters have all that this copy had at a moment.</summary>
     public bool HasDelivered(CopyHolders all, long since) => parts.Tables.Leaderless.All(table =>
@@ -64,14 +64,14 @@ internal sealed partial class AntiEntropy(CopyParts parts, ILogger logger)
         return result;
     }
 
-    /// <summary>Gives the copy of a table the standing that it has earned.</summary>
+    /// <summary>Gives the copy of a table the completeness that it has earned.</summary>
     public async Task JudgeAsync(long table)
     {
         var copy = parts.Own.Open();
         if (copy.Tables.States.TryGetValue(table, out var before) && Earned(table, before) != before)
         {
             await copy.ChangeAsync(kept => kept.States.TryGetValue(table, out var now) ? kept.With(table, Earned(table, now)) : kept).ConfigureAwait(false);
-            if (before == Standing.Incomplete)
+            if (before == Completeness.Incomplete)
             {
                 Log.Filled(logger, table);
             }
@@ -88,18 +88,18 @@ internal sealed partial class AntiEntropy(CopyParts parts, ILogger logger)
         }
     }
 
-    private Standing Earned(long table, Standing standing)
+    private Completeness Earned(long table, Completeness completeness)
     {
         var all = parts.Gossip.Holders;
-        var complete = Count(all, table, pass => pass.Result.Standing == Standing.Complete);
-        return standing switch
+        var complete = Count(all, table, pass => pass.Result.Completeness == Completeness.Complete);
+        return completeness switch
         {
             // Nobody sends writes to a learner.
-            _ when all.Own < 0 => standing != Standing.Incomplete || complete >= all.Majority ? Standing.Newcomer : standing,
-            Standing.Newcomer when complete >= all.Majority - 1 => Standing.Complete,
+            _ when all.Own < 0 => completeness != Completeness.Incomplete || complete >= all.Majority ? Completeness.Newcomer : completeness,
+            Completeness.Newcomer when complete >= all.Majority - 1 => Completeness.Complete,
             // Whatever this copy acknowledged was on a majority: one of so many others has it.
-            Standing.Incomplete when complete > all.Nodes.Length - all.Majority => Standing.Complete,
-            _ => standing,
+            Completeness.Incomplete when complete > all.Nodes.Length - all.Majority => Completeness.Complete,
+            _ => completeness,
         };
     }
 
@@ -109,9 +109,9 @@ internal sealed partial class AntiEntropy(CopyParts parts, ILogger logger)
         || last.Begun <= _demanded.GetValueOrDefault(node)
         || parts.Time.GetElapsedTime(last.Ended) >= parts.Options.CompareEvery
         || (last.Result.IsOneWay && parts.Time.GetElapsedTime(last.Ended) >= _again)
-        || (last.Result.Standing != Standing.Complete
+        || (last.Result.Completeness != Completeness.Complete
             && await parts.Peers.AskAllAsync(node, [CopyRequest.About(CopyQuestion.Ping, table)], stop).ConfigureAwait(false) is [var answer]
-            && answer.Standing > last.Result.Standing);
+            && answer.Completeness > last.Result.Completeness);
 
     private int Count(CopyHolders all, long table, Func<Pass, bool> counts) =>
         all.Others.Count(node => _passes.TryGetValue((node, table), out var pass) && pass.Configuration == all.Configuration && counts(pass));

@@ -4,7 +4,7 @@ using System.Collections.Immutable;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>How far reads can trust a node's copy of a table.</summary>
-internal enum Standing : byte
+internal enum Completeness : byte
 {
     /// <summary>It may have lost writes that it acknowledged. It takes writes, and no read counts it until the others have filled it.</summary>
     Incomplete = 0,
@@ -17,23 +17,23 @@ internal enum Standing : byte
 }
 
 /// <summary>The tables that a copy keeps rows of, each by the revision that made it.</summary>
-internal sealed record CopiedTables(ImmutableSortedDictionary<long, Standing> States)
+internal sealed record CopiedTables(ImmutableSortedDictionary<long, Completeness> States)
 {
     private const int Length = 8 + 1;
 
     /// <summary>No tables.</summary>
-    public static CopiedTables None { get; } = new(ImmutableSortedDictionary<long, Standing>.Empty);
+    public static CopiedTables None { get; } = new(ImmutableSortedDictionary<long, Completeness>.Empty);
 
     /// <summary>Whether the copy keeps a table at all.</summary>
     public bool Has(long table) => States.ContainsKey(table);
 
     /// <summary>How far reads can trust it.</summary>
-    public Standing StandingOf(long table)
+    public Completeness CompletenessOf(long table)
     {
 #if CHAOS
         if (StateMachine.Mutant.Is(StateMachine.Mutant.IncompleteCopyAnswers))
         {
-            return Standing.Complete;
+            return Completeness.Complete;
         }
 
 #endif
@@ -41,20 +41,20 @@ internal sealed record CopiedTables(ImmutableSortedDictionary<long, Standing> St
     }
 
     /// <summary>The same, with another state of a table.</summary>
-    public CopiedTables With(long table, Standing standing) => new(States.SetItem(table, standing));
+    public CopiedTables With(long table, Completeness completeness) => new(States.SetItem(table, completeness));
 
     /// <summary>The same, without a table.</summary>
     public CopiedTables Without(long table) => new(States.Remove(table));
 
-    /// <summary>Writes them: <c>(table:i64, standing:u8) × n</c>.</summary>
+    /// <summary>Writes them: <c>(table:i64, completeness:u8) × n</c>.</summary>
     public byte[] Encode()
     {
         var bytes = new byte[Length * States.Count];
         var rest = bytes.AsSpan();
-        foreach (var (table, standing) in States)
+        foreach (var (table, completeness) in States)
         {
             BinaryPrimitives.WriteInt64LittleEndian(rest, table);
-            rest[8] = (byte)standing;
+            rest[8] = (byte)completeness;
             rest = rest[Length..];
         }
 
@@ -67,7 +67,7 @@ internal sealed record CopiedTables(ImmutableSortedDictionary<long, Standing> St
         var tables = None;
         for (; bytes.Length >= Length; bytes = bytes[Length..])
         {
-            tables = tables.With(BinaryPrimitives.ReadInt64LittleEndian(bytes), (Standing)bytes[8]);
+            tables = tables.With(BinaryPrimitives.ReadInt64LittleEndian(bytes), (Completeness)bytes[8]);
         }
 
         return tables;

@@ -7,8 +7,8 @@ namespace RaftCluster.Node.Leaderless;
 /// <param name="Fetched">How many this node lacked, or had older.</param>
 /// <param name="Sent">How many the other lacked, or had older.</param>
 /// <param name="IsWhole">Whether it came to the end: the other may have stopped to answer.</param>
-/// <param name="Standing">The least standing of the other copy meanwhile.</param>
-internal readonly record struct Compared(long Rows, long Fetched, long Sent, bool IsWhole, Standing Standing)
+/// <param name="Completeness">The least completeness of the other copy meanwhile.</param>
+internal readonly record struct Compared(long Rows, long Fetched, long Sent, bool IsWhole, Completeness Completeness)
 {
     /// <summary>Whether the other copy refused rows, as one does whose disk is low. This node still has all of the other's.</summary>
     public bool IsOneWay { get; init; }
@@ -23,7 +23,7 @@ internal readonly record struct Compared(long Rows, long Fetched, long Sent, boo
 /// <param name="isPaced">Whether it keeps to the rate of work in the background.</param>
 internal sealed class CopyComparison(CopyParts parts, string node, bool isPaced)
 {
-    private Compared _sum = new(0, 0, 0, IsWhole: false, Standing.Complete);
+    private Compared _sum = new(0, 0, 0, IsWhole: false, Completeness.Complete);
 
     /// <summary>Compares the table that a revision made, and has both copies get what they lack.</summary>
     public async Task<Compared> RunAsync(long table, CancellationToken stop)
@@ -46,7 +46,7 @@ internal sealed class CopyComparison(CopyParts parts, string node, bool isPaced)
             }
 
             var (covered, differing, lacking) = page.Against(answer);
-            Lower(answer.Standing);
+            Lower(answer.Completeness);
             if (await ExchangeAsync(copy, differing, lacking, generation, stop).ConfigureAwait(false) is not { } bytes)
             {
                 return _sum;
@@ -74,7 +74,7 @@ internal sealed class CopyComparison(CopyParts parts, string node, bool isPaced)
         var (writes, fetched) = (lacking.ConvertAll(row => CopyRequest.Write(row.Place, row.Record, generation)), 0);
         for (var at = 0; at < merged.Length; at++)
         {
-            Lower(theirs[at].Standing);
+            Lower(theirs[at].Completeness);
             fetched += merged[at].Span.SequenceEqual(before[at].Span) ? 0 : 1;
             if (theirs[at].Reply != CopyReply.Same && !merged[at].Span.SequenceEqual(theirs[at].Record.Span))
             {
@@ -88,5 +88,5 @@ internal sealed class CopyComparison(CopyParts parts, string node, bool isPaced)
         return intakes.TrueForAll(intake => intake.Answer.IsDone) ? theirs.Sum(answer => (long)answer.Record.Length) : null;
     }
 
-    private void Lower(Standing standing) => _sum = standing < _sum.Standing ? _sum with { Standing = standing } : _sum;
+    private void Lower(Completeness completeness) => _sum = completeness < _sum.Completeness ? _sum with { Completeness = completeness } : _sum;
 }

@@ -77,7 +77,7 @@ internal static class CopyFrames
         foreach (var answer in answers)
         {
             rest[0] = (byte)answer.Reply;
-            rest[1] = (byte)answer.Standing;
+            rest[1] = (byte)answer.Completeness;
             BinaryPrimitives.WriteInt32LittleEndian(rest[2..], answer.Record.Length);
             answer.Record.Span.CopyTo(rest[LeastAnswer..]);
             rest = rest[(LeastAnswer + answer.Record.Length)..];
@@ -101,8 +101,8 @@ internal static class CopyFrames
 
         for (var at = 0; at < answers.Length; at++)
         {
-            var (reply, standing) = ((CopyReply)reader.Byte(), (Standing)reader.Byte());
-            answers[at] = new CopyAnswer(reply, reader.Bytes(reader.Length()).ToArray()) { Standing = standing };
+            var (reply, completeness) = ((CopyReply)reader.Byte(), (Completeness)reader.Byte());
+            answers[at] = new CopyAnswer(reply, reader.Bytes(reader.Length()).ToArray()) { Completeness = completeness };
         }
 
         return (facts, answers);

@@ -103,7 +103,7 @@ internal readonly record struct CopyAnswer(CopyReply Reply, ReadOnlyMemory<byte>
     public bool IsDone => Reply != CopyReply.Refused;
 
     /// <summary>How the copy of the table stood when it was read.</summary>
-    public Standing Standing { get; init; }
+    public Completeness Completeness { get; init; }
 
     /// <summary>Says that it has what the asking node has.</summary>
     public static CopyAnswer Same { get; } = new(CopyReply.Same, default);

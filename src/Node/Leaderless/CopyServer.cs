@@ -59,10 +59,10 @@ internal sealed class CopyServer(CopyParts parts, AntiEntropy entropy, Transitio
             }
             else
             {
-                // The standing first: it must be true of the rows that are read.
-                var standing = copy.Tables.StandingOf(table);
+                // The completeness first: it must be true of the rows that are read.
+                var completeness = copy.Tables.CompletenessOf(table);
                 var answer = request.Question == CopyQuestion.Read ? Read(copy, request) : await TellAsync(copy, table, request).ConfigureAwait(false);
-                answers[at] = told > 0 && told + answer.Record.Length > MostPerAnswer ? CopyAnswer.Refuse(CopyRefusal.TooMuch) : answer with { Standing = standing };
+                answers[at] = told > 0 && told + answer.Record.Length > MostPerAnswer ? CopyAnswer.Refuse(CopyRefusal.TooMuch) : answer with { Completeness = completeness };
                 told += answers[at].Record.Length;
             }
         }
@@ -106,7 +106,7 @@ internal sealed class CopyServer(CopyParts parts, AntiEntropy entropy, Transitio
                 await copy.DrainAsync().ConfigureAwait(false);
                 return CopyAnswer.Tell(BitConverter.GetBytes(parts.Clock.Now));
             case CopyQuestion.AcceptLoss:
-                await copy.ChangeAsync(tables => tables.Has(table) ? tables.With(table, Standing.Complete) : tables).ConfigureAwait(false);
+                await copy.ChangeAsync(tables => tables.Has(table) ? tables.With(table, Completeness.Complete) : tables).ConfigureAwait(false);
                 return CopyAnswer.Kept;
             case CopyQuestion.Settled or CopyQuestion.Prepare:
                 // The request names the newest table, which this node may have yet to hear of.

@@ -22,7 +22,7 @@ internal sealed record CopyState(long Rows, long Deleted, ulong Hash, bool IsCom
     public CopyState With(CopyAnswer answer, out byte[] next)
     {
         var reader = new FrameReader(answer.Record.Span);
-        var sum = new CopyState(Rows + reader.Int64(), Deleted + reader.Int64(), unchecked(Hash + reader.UInt64()), IsComplete && answer.Standing != Standing.Incomplete);
+        var sum = new CopyState(Rows + reader.Int64(), Deleted + reader.Int64(), unchecked(Hash + reader.UInt64()), IsComplete && answer.Completeness != Completeness.Incomplete);
         next = reader.Bytes(reader.Remaining).ToArray();
         return sum;
     }

@@ -83,7 +83,7 @@ internal sealed class LeaderlessNode : ICopyDuties, IAsyncDisposable
 
     /// <summary>How many tables its own copy has that lack rows which it acknowledged.</summary>
     public int Incomplete => _own.Current is { } copy && _parts.Gossip.Holders.Own >= 0
-        ? Tables.Leaderless.Count(table => copy.Tables.Has(table.Created) && copy.Tables.StandingOf(table.Created) == Standing.Incomplete)
+        ? Tables.Leaderless.Count(table => copy.Tables.Has(table.Created) && copy.Tables.CompletenessOf(table.Created) == Completeness.Incomplete)
         : 0;
 
     /// <summary>How many rows of its own copy have several versions.</summary>
@@ -138,8 +138,8 @@ internal sealed class LeaderlessNode : ICopyDuties, IAsyncDisposable
             var copy = await _own.OpenAsync(table.Created).ConfigureAwait(false);
             var others = await Survey.FetchAsync(table, stop).ConfigureAwait(false);
             var all = _parts.Gossip.Holders;
-            var sound = others.Count(other => other.Result is { IsWhole: true, Standing: not Standing.Incomplete })
-                + (all.Own >= 0 && copy.Tables.StandingOf(table.Created) != Standing.Incomplete ? 1 : 0);
+            var sound = others.Count(other => other.Result is { IsWhole: true, Completeness: not Completeness.Incomplete })
+                + (all.Own >= 0 && copy.Tables.CompletenessOf(table.Created) != Completeness.Incomplete ? 1 : 0);
             if (sound < all.Majority && !isLocal)
             {
                 throw new IOException(

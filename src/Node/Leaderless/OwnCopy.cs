@@ -109,7 +109,7 @@ internal sealed partial class OwnCopy(string data, ICopyHolders holders, TableRo
         if (File.Exists(restored))
         {
             // The definitions decide: an empty table is not in the file, and one from after the restored revision may be.
-            copy.ChangeAsync(kept => definitions.Leaderless.Aggregate(kept, (tables, table) => tables.With(table.Created, Standing.Complete))).GetAwaiter().GetResult();
+            copy.ChangeAsync(kept => definitions.Leaderless.Aggregate(kept, (tables, table) => tables.With(table.Created, Completeness.Complete))).GetAwaiter().GetResult();
             using (var rows = new FileStream(restored, FileMode.Open, FileAccess.Read, FileShare.Read, 128 << 10))
             {
                 CopyDump.Take(rows, copy);
@@ -136,7 +136,7 @@ internal sealed partial class OwnCopy(string data, ICopyHolders holders, TableRo
     private async ValueTask<LocalCopy> BeginAsync(LocalCopy copy, long table)
     {
         await copy.ChangeAsync(tables => tables.Has(table) ? tables : tables.With(
-            table, table <= holders.LostUpTo || _begun.Has(table) ? Standing.Incomplete : holders.Holders.Own < 0 ? Standing.Newcomer : Standing.Complete))
+            table, table <= holders.LostUpTo || _begun.Has(table) ? Completeness.Incomplete : holders.Holders.Own < 0 ? Completeness.Newcomer : Completeness.Complete))
             .ConfigureAwait(false);
         _begun.Add([table]);
         return copy;

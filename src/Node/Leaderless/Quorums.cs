@@ -22,7 +22,7 @@ internal sealed class Quorums(CopyParts parts, HandOff handOff)
             var quorum = terms.QuorumOf(all, isWrite);
             quorum = isWrite && quorum.Needed > all.Majority ? quorum with { Needed = all.Majority } : quorum;
             // Below a majority a write is ordered by the clock anyway, so a copy that is being filled goes on taking writes.
-            var ownCounts = all.Own >= 0 && (quorum.Trusts(copy.Tables.StandingOf(CopyKey.TableOf(place))) || (isWrite && quorum.Needed < all.Majority));
+            var ownCounts = all.Own >= 0 && (quorum.Trusts(copy.Tables.CompletenessOf(CopyKey.TableOf(place))) || (isWrite && quorum.Needed < all.Majority));
             var mine = copy.Find(place);
             if (ownCounts && quorum.Needed == 1)
             {

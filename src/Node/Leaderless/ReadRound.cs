@@ -40,7 +40,7 @@ internal sealed class ReadRound(Quorum quorum, CopyPeers peers, CopyRequest requ
     /// <inheritdoc/>
     public override void Take(int copy, CopyAnswer? answer)
     {
-        if (answer is { IsDone: true } told && Quorum.Trusts(told.Standing))
+        if (answer is { IsDone: true } told && Quorum.Trusts(told.Completeness))
         {
             lock (_records)
             {

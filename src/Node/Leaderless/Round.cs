@@ -13,7 +13,7 @@ internal readonly record struct Quorum(CopyHolders All, int Needed, bool IsSlopp
     public bool IsMetBy(int answers) => answers >= Needed || (IsSloppy && answers > 0);
 
     /// <summary>Whether a copy's rows count. A newcomer may lack a write that all voters before it have, so it counts only in a majority.</summary>
-    public bool Trusts(Standing standing) => standing == Standing.Complete || (standing == Standing.Newcomer && Needed >= All.Majority);
+    public bool Trusts(Completeness completeness) => completeness == Completeness.Complete || (completeness == Completeness.Newcomer && Needed >= All.Majority);
 }
 
 /// <summary>Counts the answers of the copies that one request asks, until enough have come or no more will.</summary>

@@ -42,7 +42,7 @@ internal sealed class RowPages(CopyParts parts)
             }
 
             var quorum = terms.In(table).QuorumOf(all, isWrite: false);
-            var ownCounts = all.Own >= 0 && quorum.Trusts(copy.Tables.StandingOf(table.Created));
+            var ownCounts = all.Own >= 0 && quorum.Trusts(copy.Tables.CompletenessOf(table.Created));
             var own = ownCounts ? CopyPage.Read(copy, range) : new CopyPage(range, []);
             var pages = await GatherAsync(quorum, own, ownCounts ? [own] : [], cancellation).ConfigureAwait(false);
             if (parts.RefuseDropped(table) is { } dropped)
@@ -90,7 +90,7 @@ internal sealed class RowPages(CopyParts parts)
     /// <summary>The records of another copy that differ from a page's, as far as one answer goes; null when it does not answer.</summary>
     private async Task<CopyPage?> FetchAsync(Quorum quorum, string node, CopyPage own)
     {
-        if (await parts.Peers.AskAsync(node, own.Compare(), PeerChannel.CopyReads).ConfigureAwait(false) is not { IsDone: true } answer || !quorum.Trusts(answer.Standing))
+        if (await parts.Peers.AskAsync(node, own.Compare(), PeerChannel.CopyReads).ConfigureAwait(false) is not { IsDone: true } answer || !quorum.Trusts(answer.Completeness))
         {
             return null;
         }

@@ -85,7 +85,7 @@ public sealed class LeaseKeeper : ILeaseListener, IAsyncDisposable
         }
     }
 
-    /// <summary>Tells what is left of a lease, with the same proof as <see cref="KeepAliveAsync"/>.</summary>
+    /// <summary>Tells what is left of a lease, with the same read index as <see cref="KeepAliveAsync"/>.</summary>
     public async ValueTask<LeaseAnswer> LookAsync(long id, CancellationToken cancellation)
     {
         if (await WaitForReadIndexAsync(cancellation).ConfigureAwait(false) is not { } tenure)
@@ -337,7 +337,7 @@ public sealed class LeaseKeeper : ILeaseListener, IAsyncDisposable
         }
     }
 
-    /// <summary>Whether the proof was this node's own: it may have asked a later leader, but nobody leads a term twice.</summary>
+    /// <summary>Whether the read index was this node's own: it may have asked a later leader, but nobody leads a term twice.</summary>
     private bool Leads(Tenure tenure) => _tenure == tenure && _consensus.LedTerm == tenure.Term;
 
     private LeaseAnswer Show(Tenure tenure, long id) => tenure.Book.Look(id, Now) is { IsEnding: false } lease

@@ -59,7 +59,7 @@ internal sealed unsafe partial class Database
 
     /// <summary>Whether some view is older than a write: what was removed since, a rewrite must keep.</summary>
     /// <param name="sequence">What <see cref="LatestSequence"/> was.</param>
-    public bool HasPictureBefore(ulong sequence) =>
+    public bool HasSnapshotBefore(ulong sequence) =>
         _rocks.Number("rocksdb.num-snapshots") > 0 && _rocks.Number("rocksdb.oldest-snapshot-sequence") < sequence;
 
     /// <summary>

@@ -50,7 +50,7 @@ internal static class SpaceReturn
             }
 
             // Looked at again: the one before may have taken a while. The result keeps rows that a reader's view still shows.
-            if (free() < need + Margin || database.HasPictureBefore(removed))
+            if (free() < need + Margin || database.HasSnapshotBefore(removed))
             {
                 isWhole = false;
                 continue;

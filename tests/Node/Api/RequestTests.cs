@@ -79,6 +79,51 @@ public sealed class RequestTests
         Assert.NotNull(new Caller("other", Right.Write, [new Scope("kv", "b")]).Require(keys));
     });
 
+    [Theory]
+    [InlineData("write", "", true, true)]
+    [InlineData("write", "a", true, true)]
+    [InlineData("write", "ab", false, false)]
+    [InlineData("read", "a", true, false)]
+    [InlineData("monitor", "", false, false)]
+    public async Task Request_without_http_is_held_to_the_role_and_keys_of_its_token(string role, string prefix, bool mayRead, bool mayWrite)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await node.SendAsync("PUT", "/v1/tables/carts", """{"leaderless":{}}""");
+        var (key, row, carts) = ("a"u8.ToArray(), JsonElement.Parse("{}"), RequestRouter.Leaderless(node.Services, "carts")!);
+        string[] tables = prefix == "" ? [] : ["kv", "users", "carts", SystemTables.Locks];
+        var caller = new Caller("app", Rights.Read(role)!.Value, [.. tables.Select(table => new Scope(table, prefix))]);
+        Assert.Null(BatchWrite.Read(JsonElement.Parse("""{"items":[{"op":"delete","key":"a"}]}"""), 100, out var items));
+        Write[] writes =
+        [
+            TableRowDelete.Of("kv", key, Precondition.None),
+            TableRowDelete.Of("users", key, Precondition.None),
+            new LeasedPut("kv", key, key, null, new LeaseTerm(0, 60_000), Precondition.None),
+            new RowPut("users", key, row, default),
+            new RowPatch("users", key, row),
+            new RangeWrite("kv", KeyRange.Prefix(key)),
+            new TransactionWrite(Parse(Append)),
+            new LockRelease(new Operation.ReleaseLock("a", "me", 0, false, false)),
+        ];
+
+        await Assert.AllAsync(writes, write => ExpectAsync(mayWrite, request => WritePath.RunAsync(request, write, body: default)));
+        await ExpectAsync(mayWrite, request => BatchWrite.RunAsync(request, items, []));
+        await ExpectAsync(mayWrite, request => LockRequests.AcquireAsync(request, new("a", "me", 60_000, Queue: false, []), TimeSpan.Zero));
+        await ExpectAsync(mayWrite, request => CopyRowRequests.PutAsync(request, carts, key, row, ttlMs: 0, default));
+        await ExpectAsync(mayRead, request => CopyRowRequests.ReadAsync(request, carts, key, default, allVersions: false));
+        await ExpectAsync(mayRead, request => ReadPath.RunAsync(request, new LockLookup("a")));
+        await ExpectAsync(mayRead && prefix == "", request => ConflictRequests.ListAsync(request, "carts", null, 1));
+        await ExpectAsync(mayRead && prefix == "", request => LeaseRequests.ReadAsync(request, 1));
+        await ExpectAsync(false, request => ReadPath.RunAsync(request, new TokenListing()));
+        await ExpectAsync(false, request => WritePath.RunAsync(request, new TableDrop("carts", Precondition.None), body: default));
+
+        async Task ExpectAsync(bool isAllowed, Func<Request, ValueTask> run)
+        {
+            var request = new Request(node.Services) { Caller = caller, Terms = { IdempotencyKey = null } };
+            await run(request);
+            Assert.Equal(isAllowed, request.Result is not (null or Result.Refused { Problem.Code: ProblemCode.Forbidden }));
+        }
+    }
+
     private static TransactionInput Parse(string json)
     {
         Assert.Null(TransactionInput.Read(JsonElement.Parse(json), longestValue: 100, out var input));

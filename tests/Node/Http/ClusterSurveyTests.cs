@@ -2,8 +2,8 @@ using System.Collections.Immutable;
 using System.Net;
 using System.Net.Sockets;
 using System.Text.Json;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Http;
 
 namespace RaftCluster.Tests.Node.Http;
 
@@ -27,7 +27,7 @@ public sealed class ClusterSurveyTests
             Nodes(answer).Select(node => $"{Text(node, "id")} {Text(node, "role")} {Text(node.GetProperty("view"), "role")}"));
         Assert.All(Nodes(answer), node => Assert.False(node.TryGetProperty("failure", out _)));
         Assert.Equal(1, Nodes(answer)[0].GetProperty("view").GetProperty("revision").GetInt64());
-        Assert.InRange(Nodes(answer)[0].GetProperty("tookMs").GetDouble(), 0.001, ClusterSurvey.TimeLimit.TotalMilliseconds);
+        Assert.InRange(Nodes(answer)[0].GetProperty("tookMs").GetDouble(), 0.001, MemberSurvey.TimeLimit.TotalMilliseconds);
     }
 
     [Fact]

@@ -40,6 +40,12 @@ public sealed class SiteSecurityTests : IDisposable
             Assert.Equal(403, (await eu.GetAsync($"/v1/{path}", $"Authorization: Bearer {token}")).Status);
         }
 
+        // The home sees only the site's token, so the caller's limits must hold before the request goes there.
+        var made = await us.SendAsync("PUT", "/v1/tokens/narrow", """{"role":"write","on":["t/2"]}""", Admin);
+        var narrow = $"Authorization: Bearer {made.Json.GetProperty("token")}";
+        Assert.Equal(403, (await us.SendAsync("POST", "/v1/txn", """{"then":[{"op":"delete","table":"t","key":"1"}]}""", narrow)).Status);
+        Assert.Equal(403, (await us.SendAsync("POST", "/v1/batch", """{"items":[{"op":"delete","table":"t","key":"1"}]}""", narrow)).Status);
+
         foreach (var (table, status) in new[] { ("t", 200), ("other", 403), ("kv", 403) })
         {
             var delete = $$"""[{"op":"delete","table":"{{table}}","key":"1"}]""";

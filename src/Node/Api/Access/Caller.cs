@@ -24,17 +24,29 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
     public Problem? Require(string table, KeyRange keys) => IsFor(table, keys) ? null : Beyond($"these rows of {table}");
 
     /// <summary>Refuses a row that it is not for.</summary>
-    public Problem? Require(string table, ReadOnlyMemory<byte> key) => Require(table, OneKey(key));
+    public Problem? Require(string table, ReadOnlyMemory<byte> key) => IsFor(table, key) ? null : Beyond($"these rows of {table}");
 
     /// <summary>Refuses keys that it may not read or write as a request would.</summary>
     public Problem? Require(TouchedKeys keys) => Require(keys.Writes ? Right.Write : Right.Read)
-        ?? Require(keys.Table, keys.End is { } end ? new KeyRange(keys.Start, end) : OneKey(keys.Start));
+        ?? (keys.End is { } end ? Require(keys.Table, new KeyRange(keys.Start, end)) : Require(keys.Table, keys.Start));
 
     /// <summary>Whether it is for all rows that another token is limited to.</summary>
     public bool IsFor(Scope other) => !IsLimited || On.Any(scope => scope.Covers(other));
 
     /// <summary>Whether it is for a row.</summary>
-    public bool IsFor(string table, ReadOnlyMemory<byte> key) => IsFor(table, OneKey(key));
+    public bool IsFor(string table, ReadOnlyMemory<byte> key)
+    {
+        // Each put and get comes here, and a lambda would allocate.
+        foreach (var scope in On)
+        {
+            if (scope.Covers(table, key.Span))
+            {
+                return true;
+            }
+        }
+
+        return !IsLimited;
+    }
 
     /// <summary>
     /// The name under which the outcome of a request is kept. Tokens for some rows share no names with others, who could otherwise have
@@ -48,8 +60,6 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
         : Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes($"{string.Join('\n', On)}\n\n{key}")));
 
     private bool IsFor(string table, KeyRange keys) => !IsLimited || On.Any(scope => scope.Covers(table, keys));
-
-    private static KeyRange OneKey(ReadOnlyMemory<byte> key) => new(key, (byte[])[.. key.Span, 0]);
 
     /// <summary>The token is for some rows alone, and this is about others.</summary>
     /// <param name="what">What this is about.</param>

@@ -6,6 +6,17 @@ namespace RaftCluster.Node.Api;
 /// <summary>Checks a parsed request against its token, by the keys and leases that it says it touches.</summary>
 internal static class RequestAccess
 {
+    /// <summary>Of any read or write.</summary>
+    public static Problem? Of(RequestContext request, IAuthorizable parsed) =>
+        request.Caller is { Right: < Right.Admin } caller ? parsed.Authorize(request, caller) : null;
+
+    /// <summary>Of keys that are read or written.</summary>
+    public static Problem? OfKeys(RequestContext request, TouchedKeys keys) => request.Caller?.Require(keys);
+
+    /// <summary>Of a range that is read.</summary>
+    public static Problem? OfRead(RequestContext request, string table, KeyRange keys) =>
+        request.Caller is { } caller ? caller.Require(Right.Read) ?? caller.Require(table, keys) : null;
+
     /// <summary>Of a transaction, and whether its token may write, if it does.</summary>
     public static Problem? OfTransaction(RequestContext request, TransactionInput transaction) =>
         request.Caller is null or { Right: Right.Admin } or { Right: Right.Write, IsLimited: false }
@@ -14,14 +25,25 @@ internal static class RequestAccess
 
     /// <summary>Of all that a batch writes.</summary>
     public static Problem? OfBatch(RequestContext request, BatchItem[] items) => request.Caller is not { IsLimited: true }
-        ? null
+        ? request.Caller?.Require(Right.Write)
         : Of(request, request.Caller, items.SelectMany(item => item.Input.Touches()), items.SelectMany(item => item.Input.Leases()));
 
-    /// <summary>Of a lease that rows are put on, or that is kept alive.</summary>
+    /// <summary>Of a lease that rows are put on, or that is kept alive; 0 stands for none.</summary>
     public static Problem? OfLease(RequestContext request, Caller caller, long lease)
     {
+        if (lease == 0 || !caller.IsLimited || lease == request.AllowedLease)
+        {
+            return null;
+        }
+
         using var rows = request.Node.Store.Read();
-        return LeaseScopes.MayUse(caller, rows, lease) ? null : caller.Beyond($"all that is on lease {lease}, or for what its maker put there");
+        if (!LeaseScopes.MayUse(caller, rows, lease))
+        {
+            return caller.Beyond($"all that is on lease {lease}, or for what its maker put there");
+        }
+
+        request.AllowedLease = lease;
+        return null;
     }
 
     /// <summary>A limited token may not read or end leases: they may be others' too.</summary>
@@ -32,21 +54,22 @@ internal static class RequestAccess
         !caller.IsLimited || caller.On.Any(scope => scope.Table == table) ? null : caller.Beyond($"the table {table}");
 
     /// <summary>Of a row, and of the lease that it is put on: with a row on another's lease, a token could keep that alive or fill it up.</summary>
-    public static Problem? OfRow(RequestContext request, Caller caller, string table, byte[] key, long? lease) =>
-        caller.Require(table, key) ?? (lease is { } id ? OfLease(request, caller, id) : null);
+    public static Problem? OfRow(RequestContext request, Caller caller, string table, byte[] key, long lease = 0) =>
+        caller.Require(table, key) ?? OfLease(request, caller, lease);
 
     /// <summary>Of a range, and of the lease that a new row in it is put on.</summary>
-    public static Problem? OfRows(RequestContext request, Caller caller, string table, KeyRange keys, long? lease = null) =>
-        caller.Require(table, keys) ?? (lease is { } id ? OfLease(request, caller, id) : null);
+    public static Problem? OfRows(RequestContext request, Caller caller, string table, KeyRange keys, long lease = 0) =>
+        caller.Require(table, keys) ?? OfLease(request, caller, lease);
 
     /// <summary>Of the changes of a table; null stands for all tables.</summary>
     public static Problem? OfFeed(Caller caller, string? table, byte[]? prefix) =>
         table is not null ? caller.Require(table, KeyRange.Prefix(prefix)) : caller.IsLimited ? caller.Beyond("all tables: state table, and prefix") : null;
 
     /// <summary>Of a lock, and of the rows that it is to guard.</summary>
-    public static Problem? OfLock(Caller caller, string name, IEnumerable<Guard> guards) =>
-        caller.Require(SystemTables.Locks, Encoding.UTF8.GetBytes(name))
-        ?? guards.Select(guard => caller.Require(guard.Table, KeyRange.Prefix(Encoding.UTF8.GetBytes(guard.Prefix)))).FirstOrDefault(problem => problem is not null);
+    public static Problem? OfLock(Caller caller, string name, IEnumerable<Guard> guards) => !caller.IsLimited
+        ? null
+        : caller.Require(SystemTables.Locks, Encoding.UTF8.GetBytes(name))
+            ?? guards.Select(guard => caller.Require(guard.Table, KeyRange.Prefix(Encoding.UTF8.GetBytes(guard.Prefix)))).FirstOrDefault(problem => problem is not null);
 
     /// <summary>Of a lock that is given back, and of the rows that it is to guard no more.</summary>
     public static Problem? OfRelease(RequestContext request, Caller caller, string name, bool dropsGuards) =>

@@ -26,6 +26,9 @@ internal sealed record Scope(string Table, string Prefix)
     /// <summary>Whether it has all rows of another one.</summary>
     public bool Covers(Scope other) => Covers(other.Table, other._keys);
 
+    /// <summary>Whether a row is among these.</summary>
+    public bool Covers(string table, ReadOnlySpan<byte> key) => table == Table && key.StartsWith(_keys.Start.Span);
+
     /// <summary>Whether it has all of these rows.</summary>
     public bool Covers(string table, KeyRange keys) =>
         table == Table

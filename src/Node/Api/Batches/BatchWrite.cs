@@ -96,6 +96,12 @@ internal static class BatchWrite
     /// <summary>Answers a batch: here when this node leads, through the leader otherwise.</summary>
     public static async ValueTask RunAsync(RequestContext request, BatchItem[] items, byte[] body)
     {
+        if (RequestAccess.OfBatch(request, items) is { } forbidden)
+        {
+            await request.RefuseAsync(forbidden);
+            return;
+        }
+
         request.HasKeys = Array.TrueForAll(items, item => item.Key is not null);
         using var deadline = request.StartDeadline();
         for (var tries = 0; ; tries++)

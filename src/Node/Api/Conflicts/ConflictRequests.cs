@@ -1,5 +1,6 @@
 using RaftCluster.Node.Sites;
 using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
@@ -12,6 +13,12 @@ internal static class ConflictRequests
     /// <summary>Answers with a page of a table's conflicts, from a key on.</summary>
     public static async ValueTask ListAsync(RequestContext request, string name, byte[]? start, int limit)
     {
+        if (RequestAccess.OfRead(request, name, KeyRange.All) is { } forbidden)
+        {
+            await request.RefuseAsync(forbidden);
+            return;
+        }
+
         if (Find(request, name, out var table) is { } problem)
         {
             await request.RefuseAsync(problem);
@@ -34,6 +41,12 @@ internal static class ConflictRequests
     /// <summary>Answers with the versions of a row of a shared table.</summary>
     public static async ValueTask ReadSharedAsync(RequestContext request, Table table, byte[] key)
     {
+        if (RequestAccess.OfKeys(request, TouchedKeys.Row(table.Name, key, writes: false)) is { } forbidden)
+        {
+            await request.RefuseAsync(forbidden);
+            return;
+        }
+
         using var rows = request.Node.Store.Read();
         var (found, revision) = (SharedConflicts.Read(rows, table, key, SiteNames.Read(rows, table)), rows.Position.Revision);
         await (found.Versions.Count > 0

@@ -9,12 +9,18 @@ namespace RaftCluster.Node.Api;
 internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filter)
 {
     /// <summary>Checks that this node has the changes.</summary>
-    /// <param name="node">The node.</param>
+    /// <param name="request">The request.</param>
     /// <param name="revision">Its newest revision.</param>
     /// <returns>Why they can't be followed here; null when they can.</returns>
-    public Problem? Check(NodeServices node, out long revision)
+    public Problem? Check(RequestContext request, out long revision)
     {
         revision = 0;
+        if (request.Caller is { } caller && (caller.Require(Right.Read) ?? RequestAccess.OfFeed(caller, Filter.TableName, Filter.Prefix)) is { } forbidden)
+        {
+            return forbidden;
+        }
+
+        var node = request.Node;
         if (Filter.TableName is { } table && RequestRouter.Leaderless(node, table) is not null)
         {
             return TableChecks.NeedsLeader(table, "table");

@@ -2,6 +2,7 @@ using System.Text;
 using System.Text.Json;
 using RaftCluster.Node.Leaderless;
 using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
@@ -11,6 +12,12 @@ internal static class CopyRowRequests
     /// <summary>Answers with a row, or with all of its versions.</summary>
     public static async ValueTask ReadAsync(RequestContext request, Table table, byte[] key, RowTerms terms, bool allVersions)
     {
+        if (RequestAccess.OfKeys(request, TouchedKeys.Row(table.Name, key, writes: false)) is { } forbidden)
+        {
+            await request.RefuseAsync(forbidden);
+            return;
+        }
+
         using var deadline = request.StartDeadline();
         var outcome = await request.Node.Leaderless!.Rows.ReadAsync(table, key, terms, deadline.Token);
         await request.AnswerAsync(outcome is not RowOutcome.Found found ? new Result.Refused(CopyRefusals.Of(outcome))
@@ -33,6 +40,12 @@ internal static class CopyRowRequests
 
     private static async ValueTask WriteAsync(RequestContext request, Table table, byte[] key, byte[]? row, long ttlMs, RowTerms terms, bool isNew)
     {
+        if (RequestAccess.OfKeys(request, TouchedKeys.Row(table.Name, key, writes: true)) is { } forbidden)
+        {
+            await request.RefuseAsync(forbidden);
+            return;
+        }
+
         using var deadline = request.StartDeadline();
         var outcome = await request.Node.Leaderless!.Rows.WriteAsync(
             table, key, row is null ? null : (ReadOnlyMemory<byte>?)row, ttlMs, request.Terms.Copies?.Resolve, terms, deadline.Token);

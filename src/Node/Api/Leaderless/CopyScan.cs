@@ -21,7 +21,8 @@ internal sealed class CopyScan(RequestContext request, Table table, RangeQuery q
     public static async ValueTask RunAsync(RequestContext request, Table table, RangeQuery query, RowTerms terms)
     {
         RowFilter? filter = null;
-        var problem = (query.Revision is null ? null : CopyRefusals.NoHistory())
+        var problem = RequestAccess.OfRead(request, table.Name, query.Range)
+            ?? (query.Revision is null ? null : CopyRefusals.NoHistory())
             ?? (request.Terms.Condition is { } header ? Problem.Malformed(header, $"{header} is about one row; a range has no entity tag") : null)
             ?? Bind(query, table, out filter);
         var scan = new CopyScan(request, table, query, terms, filter);

@@ -7,6 +7,10 @@ internal sealed class LeaseEnd(long id)
     : PlainWrite(EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([id], Term: 0))))
 {
     /// <inheritdoc/>
+    public override Problem? Authorize(RequestContext request, Caller caller) =>
+        caller.Require(Right.Write) ?? RequestAccess.OfLeaseReadOrEnd(caller);
+
+    /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
     {
         Outcome.Transacted { Results: [OperationResult.LeasesEnded { Leases: 0 }] } =>

@@ -8,6 +8,9 @@ internal sealed class LeaseGrant(Operation.GrantLease grant) : Write
     private bool _isOlder;
 
     /// <inheritdoc/>
+    public override Problem? Authorize(RequestContext request, Caller caller) => caller.Require(Right.Write);
+
+    /// <inheritdoc/>
     public override Plan Prepare(RequestContext request) =>
         Plan.Propose(EntryCodec.EncodeTransaction(Transaction.Of(_isOlder ? grant with { On = [] } : grant)));
 

@@ -12,11 +12,15 @@ internal static class LeaseRequests
 
     /// <summary>Gives a lease a full term from before the request reached the leader.</summary>
     public static ValueTask KeepAliveAsync(RequestContext request, long id) =>
-        LeaderPath.RunAsync(request, async (request, cancellation) => Kept(request, id, await request.Node.Leases.KeepAliveAsync(id, cancellation)));
+        request.Caller is { } caller && (caller.Require(Right.Write) ?? RequestAccess.OfLease(request, caller, id)) is { } forbidden
+            ? request.RefuseAsync(forbidden)
+            : LeaderPath.RunAsync(request, async (request, cancellation) => Kept(request, id, await request.Node.Leases.KeepAliveAsync(id, cancellation)));
 
     /// <summary>Reads a lease, its remaining time and its rows.</summary>
     public static ValueTask ReadAsync(RequestContext request, long id) =>
-        LeaderPath.RunAsync(request, async (request, cancellation) => Found(request, id, await request.Node.Leases.LookAsync(id, cancellation)));
+        request.Caller is { } caller && (caller.Require(Right.Read) ?? RequestAccess.OfLeaseReadOrEnd(caller)) is { } forbidden
+            ? request.RefuseAsync(forbidden)
+            : LeaderPath.RunAsync(request, async (request, cancellation) => Found(request, id, await request.Node.Leases.LookAsync(id, cancellation)));
 
     private static Result? Kept(RequestContext request, long id, LeaseAnswer answer)
     {

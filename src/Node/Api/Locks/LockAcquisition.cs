@@ -34,6 +34,10 @@ internal sealed class LockAcquisition : Write, IDisposable
     public void BeginTry() => (GoesOn, _request.IsReplayed, _request.Terms.Wait) = (false, false, Left);
 
     /// <inheritdoc/>
+    public override Problem? Authorize(RequestContext request, Caller caller) =>
+        caller.Require(Right.Write) ?? RequestAccess.OfLock(caller, _acquire.Name, _acquire.Guards);
+
+    /// <inheritdoc/>
     public override Plan Prepare(RequestContext request)
     {
         _visit ??= Node.LockVisits.Enter(_acquire.Name, _acquire.Owner);

@@ -8,6 +8,10 @@ namespace RaftCluster.Node.Api;
 internal sealed class LockLookup(string name) : Lookup
 {
     /// <inheritdoc/>
+    public override Problem? Authorize(RequestContext request, Caller caller) =>
+        caller.Require(Right.Read) ?? RequestAccess.OfLock(caller, name, []);
+
+    /// <inheritdoc/>
     protected override Result Find(RequestContext request, IRowReader view, long revision) =>
         view.Get(SystemTables.Locks, Encoding.UTF8.GetBytes(name), revision) is { } row
             ? new Result.LockFound(revision, name, LockRow.Read(row.Value.Span))
@@ -17,6 +21,10 @@ internal sealed class LockLookup(string name) : Lookup
 /// <summary>Lists a page of the locks whose names have a prefix, from the name <paramref name="start"/> on.</summary>
 internal sealed class LockListing(byte[] prefix, byte[] start, int limit) : Lookup
 {
+    /// <inheritdoc/>
+    public override Problem? Authorize(RequestContext request, Caller caller) =>
+        caller.Require(Right.Read) ?? RequestAccess.OfLocks(caller, prefix);
+
     /// <inheritdoc/>
     protected override Result Find(RequestContext request, IRowReader view, long revision)
     {

@@ -7,6 +7,10 @@ internal sealed class LockRelease(Operation.ReleaseLock release)
     : PlainWrite(EntryCodec.EncodeTransaction(Transaction.Of(release)))
 {
     /// <inheritdoc/>
+    public override Problem? Authorize(RequestContext request, Caller caller) =>
+        caller.Require(Right.Write) ?? RequestAccess.OfRelease(request, caller, release.Name, release.DropGuard);
+
+    /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome)
     {
         switch (outcome)

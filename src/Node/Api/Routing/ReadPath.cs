@@ -12,6 +12,11 @@ internal static class ReadPath
     /// <summary>Answers a read.</summary>
     public static ValueTask RunAsync(RequestContext request, GatedRead read)
     {
+        if (RequestAccess.Of(request, read) is { } forbidden)
+        {
+            return request.RefuseAsync(forbidden);
+        }
+
         if (request.Terms.IsForwarded && request.Node.Consensus.Leadership.Role != Role.Leader)
         {
             return request.AnswerAsync(new Result.NotLeader());

@@ -54,8 +54,14 @@ internal static class RequestRouter
         using var rows = request.Node.Store.Read();
         var touched = transactions.SelectMany(static transaction => transaction.Touches()).ToList();
         var homes = touched.Select(row => HomeDefinition.SiteOf(request.Node.Definitions.Find(rows, row.Table, rows.Position.Revision)?.Definition.Homes ?? [], row.Start.Span));
-        return homes.Distinct().Take(2).ToList() is [{ } home] && SiteRow.Read(rows, home) is { } other ? (other, touched[0].Table) : null;
+        return homes.Distinct().Take(2).ToList() is [{ } home] && SiteRow.Read(rows, home) is { } other && AreAllowed(request, transactions)
+            ? (other, touched[0].Table)
+            : null;
     }
+
+    /// <summary>The home sees this site's token and not the caller's, so a forbidden request stays here, where it is refused.</summary>
+    private static bool AreAllowed(RequestContext request, IEnumerable<TransactionInput> transactions) =>
+        transactions.All(transaction => RequestAccess.OfTransaction(request, transaction) is null);
 
     /// <summary>Revisions, versions and leases are each cluster's own, in conditions and in rows that are read.</summary>
     private static bool MeansTheSameThere(TransactionInput transaction) =>

@@ -10,7 +10,10 @@ internal static class WritePath
     /// <param name="request">The request.</param>
     /// <param name="write">What it wants changed.</param>
     /// <param name="body">The request's body, for a request that must go on to the leader.</param>
-    public static async ValueTask RunAsync(RequestContext request, Write write, ReadOnlyMemory<byte> body)
+    public static ValueTask RunAsync(RequestContext request, Write write, ReadOnlyMemory<byte> body) =>
+        RequestAccess.Of(request, write) is { } forbidden ? request.RefuseAsync(forbidden) : ServeAsync(request, write, body);
+
+    private static async ValueTask ServeAsync(RequestContext request, Write write, ReadOnlyMemory<byte> body)
     {
         using var deadline = request.StartDeadline();
         for (var tries = 0; ; tries++)

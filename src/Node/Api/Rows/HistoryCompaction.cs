@@ -11,6 +11,18 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
 {
     public const string Member = "revision";
     public const string Raise = "raise";
+    public const string Age = "olderThan";
+
+    /// <summary>Refuses arguments that do not go together.</summary>
+    public static Problem? Check(long revision, TimeSpan? age, bool raises) => (revision > 0, age is not null) switch
+    {
+        (false, true) when raises => Problem.Malformed(Raise, $"'{Raise}' goes with '{Member}'"),
+        (true, false) when raises && revision > Operation.Compact.HighestRaise =>
+            Problem.Malformed(Member, $"a revision can be raised to {Operation.Compact.HighestRaise} at most"),
+        (true, true) => Problem.Malformed(Age, $"'{Member}' and '{Age}' can't both be stated"),
+        (false, false) => Problem.Malformed(Member, "revision is missing: the oldest one that stays readable"),
+        _ => null,
+    };
 
     /// <inheritdoc/>
     public override Plan Prepare(RequestContext request)

@@ -7,6 +7,12 @@ internal sealed class LeasedPut(
     string table, byte[] key, ReadOnlyMemory<byte> value, string? contentType, LeaseTerm lease, Precondition when)
     : PlainWrite(Encode(table, key, value, contentType, lease, when))
 {
+    private readonly (string Table, byte[] Key, long Lease) _row = (table, key, lease.Id);
+
+    /// <inheritdoc/>
+    public override Problem? Authorize(RequestContext request, Caller caller) =>
+        caller.Require(Right.Write) ?? RequestAccess.OfRow(request, caller, _row.Table, _row.Key, _row.Lease);
+
     /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome)
     {

@@ -20,6 +20,10 @@ internal sealed class RangeWrite(string table, KeyRange range) : RangeRemoval(ta
         ? EntryCodec.EncodeTransaction(new Command.DeleteRange(TableName, Range.Start, Range.End))
         : base.OneByOne;
 
+    /// <inheritdoc/>
+    public override Problem? Authorize(RequestContext request, Caller caller) =>
+        caller.Require(Right.Write) ?? caller.Require(TableName, Range);
+
     public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
     {
         Outcome.Deleted deleted => new Result.RangeDeleted(deleted.Revision, deleted.Count),

@@ -8,6 +8,10 @@ namespace RaftCluster.Node.Api;
 internal sealed class RowPatch(string table, byte[] key, JsonElement json) : TableWrite(table)
 {
     /// <inheritdoc/>
+    public override Problem? Authorize(RequestContext request, Caller caller) =>
+        caller.Require(Right.Write) ?? RequestAccess.OfRow(request, caller, TableName, key);
+
+    /// <inheritdoc/>
     protected override Plan Prepare(RequestContext request, Table found, Moment moment) =>
         PatchInput.Read(found.Definition, json, out var patch) is { } fault
             ? Plan.Refuse(Refusals.OfInput(fault))
@@ -24,7 +28,7 @@ internal sealed class RowPatch(string table, byte[] key, JsonElement json) : Tab
             new Result.Written(done.Revision, patched.Version),
         Outcome.Transacted { Succeeded: true } absent => new Result.Refused(Refusals.Absent(absent.Revision)),
         Outcome.Transacted { Succeeded: false } refused =>
-            new Result.Refused(Refusals.Precondition(request.Terms, refused.Revision, Standing(refused))),
+            new Result.Refused(Refusals.Precondition(request.Terms, refused.Revision, RowRevisionOf(refused))),
         _ => throw new InvariantException($"no answer for {outcome}"),
     };
 }

@@ -9,6 +9,10 @@ namespace RaftCluster.Node.Api;
 internal sealed class RowPost(string table, JsonElement json, LeaseTerm lease) : TableWrite(table)
 {
     /// <inheritdoc/>
+    public override Problem? Authorize(RequestContext request, Caller caller) =>
+        caller.Require(Right.Write) ?? RequestAccess.OfRows(request, caller, TableName, KeyRange.All, lease.Id);
+
+    /// <inheritdoc/>
     protected override Plan Prepare(RequestContext request, Table found, Moment moment)
     {
         if (RowInput.Read(found.Definition, json, moment, out var row) is { } fault)
@@ -38,6 +42,10 @@ internal sealed class RowPost(string table, JsonElement json, LeaseTerm lease) :
 /// <summary>Puts bytes of any kind under a UUID of the leader.</summary>
 internal sealed class ValuePost(string table, byte[] value, string? contentType, LeaseTerm lease) : TableWrite(table)
 {
+    /// <inheritdoc/>
+    public override Problem? Authorize(RequestContext request, Caller caller) =>
+        caller.Require(Right.Write) ?? RequestAccess.OfRows(request, caller, TableName, KeyRange.All, lease.Id);
+
     /// <inheritdoc/>
     protected override Plan Prepare(RequestContext request, Table found, Moment moment)
     {

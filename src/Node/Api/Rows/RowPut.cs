@@ -8,6 +8,10 @@ namespace RaftCluster.Node.Api;
 internal sealed class RowPut(string table, byte[] key, JsonElement json, LeaseTerm lease) : TableWrite(table)
 {
     /// <inheritdoc/>
+    public override Problem? Authorize(RequestContext request, Caller caller) =>
+        caller.Require(Right.Write) ?? RequestAccess.OfRow(request, caller, TableName, key, lease.Id);
+
+    /// <inheritdoc/>
     protected override Plan Prepare(RequestContext request, Table found, Moment moment)
     {
         if (RowInput.Read(found.Definition, json, moment, out var row) is { } fault)
@@ -39,7 +43,7 @@ internal sealed class RowPut(string table, byte[] key, JsonElement json, LeaseTe
             case Outcome.Transacted { Succeeded: true, Results: [OperationResult.Written written] } put:
                 return new Result.Written(put.Revision, written.Version, written.Lease);
             case Outcome.Transacted { Succeeded: false } refused:
-                var standing = Standing(refused);
+                var standing = RowRevisionOf(refused);
                 return new Result.Refused(request.Terms.When.Accepts(standing)
                     ? new Problem(ProblemCode.Absent, "there is no row of this key, and the table makes its keys itself: POST the row")
                     {

@@ -1,13 +1,24 @@
+using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>A write of one row that is the same whatever the rows are: a value that is put, or a row that is removed.</summary>
+/// <summary>A write of one row of <c>kv</c> that is the same whatever the rows are: a value that is put, or a row that is removed.</summary>
+/// <param name="key">The row's key.</param>
 /// <param name="transaction">The transaction, encoded.</param>
-internal sealed class RowWrite(ReadOnlyMemory<byte> transaction) : PlainWrite(transaction)
+internal sealed class RowWrite(byte[] key, byte[] transaction) : Write
 {
+    public byte[] Key => key;
+
     /// <inheritdoc/>
-    public override ReadOnlyMemory<byte> Ahead(RequestContext request) => Prepare(request).Transaction;
+    public override Problem? Authorize(RequestContext request, Caller caller) =>
+        caller.Require(Right.Write) ?? RequestAccess.OfRow(request, caller, TableNames.KeyValue, key);
+
+    /// <inheritdoc/>
+    public override Plan Prepare(RequestContext request) => Plan.Propose(transaction);
+
+    /// <inheritdoc/>
+    public override ReadOnlyMemory<byte> Ahead(RequestContext request) => transaction;
 
     /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch

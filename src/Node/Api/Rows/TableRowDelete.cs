@@ -15,9 +15,13 @@ internal sealed class TableRowDelete(string table, RowWrite delete) : Write
     /// <summary>The delete of a row of any table.</summary>
     public static Write Of(string table, byte[] key, Precondition when)
     {
-        var delete = new RowWrite(EntryCodec.EncodeTransaction(new Command.Delete(table, key, when)));
+        var delete = new RowWrite(key, EntryCodec.EncodeTransaction(new Command.Delete(table, key, when)));
         return table == TableNames.KeyValue ? delete : new TableRowDelete(table, delete);
     }
+
+    /// <inheritdoc/>
+    public override Problem? Authorize(RequestContext request, Caller caller) =>
+        caller.Require(Right.Write) ?? RequestAccess.OfRow(request, caller, table, delete.Key);
 
     /// <inheritdoc/>
     public override Plan Prepare(RequestContext request) => HasLeader(request) == false

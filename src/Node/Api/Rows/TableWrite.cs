@@ -49,7 +49,7 @@ internal abstract class TableWrite(string table) : Write
     }
 
     /// <summary>The revision of the row that stood against the write; 0 when there was none.</summary>
-    protected static long Standing(Outcome.Transacted refused) =>
+    protected static long RowRevisionOf(Outcome.Transacted refused) =>
         refused.Results is [OperationResult.Ranged { Rows: [var row] }] ? row.Revision : 0;
 
     /// <summary>Refuses a value that is too long as it would be kept.</summary>

@@ -16,6 +16,9 @@ internal sealed class UntypedPut(string table, byte[] key, Func<string, Write> p
     private Write _put = put(Form);
 
     /// <inheritdoc/>
+    public override Problem? Authorize(RequestContext request, Caller caller) => _put.Authorize(request, caller);
+
+    /// <inheritdoc/>
     public override Plan Prepare(RequestContext request)
     {
         using var rows = request.Node.Store.Read();

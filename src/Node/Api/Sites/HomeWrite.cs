@@ -9,6 +9,10 @@ internal sealed class HomeWrite(RequestContext request, SiteRow site, string tab
     /// <summary>The home can't be asked.</summary>
     public static Problem Away(string why) => new(ProblemCode.NotHome, why) { Retryable = true };
 
+    /// <summary>Refuses a request that must not go to the home, which sees this site's token and not the caller's. An empty key is yet to be made.</summary>
+    public Problem? Check(byte[] key, bool namesLease) => RequestAccess.OfKeys(request, TouchedKeys.Row(table, key, request.MayChange))
+        ?? (namesLease ? Problem.Malformed("lease", $"lease is of this cluster, and the row is written at the site {site.Name}: use ttl") : null);
+
     /// <summary>Checks the request's condition here, and finds the id that the row's version has at all sites.</summary>
     public Problem? FindVersion(byte[] key, out string? id)
     {
@@ -54,6 +58,22 @@ internal sealed class HomeWrite(RequestContext request, SiteRow site, string tab
 
         return null;
     }
+
+    /// <summary>Whether a row that has arrived can only be the one that this request wrote. If not, the home must be asked.</summary>
+    public bool IsCertainlyOwn(Row row, Row? before, bool madeKey) =>
+        madeKey ? row.Version == 1 : row.Created == before?.Created && row.Version == before.Version + 1 && !request.IsReplayed;
+
+    public Problem NotDone(string why) => Away($"the row is written at the site {site.Name}, {why}; nothing was done");
+
+    public Problem Overtaken() =>
+        new(ProblemCode.PreconditionFailed, $"the row was written at the site {site.Name} since; nothing changed", HeaderNames.IfMatch);
+
+    public Problem Unanswered() =>
+        new(ProblemCode.CommitTimeout, $"the write was sent to the site {site.Name}, and no answer came: it may or may not be applied")
+        {
+            Outcome = ProblemOutcome.Unknown,
+            Retryable = request.Terms.IsRepeatable,
+        };
 
     public Problem NotArrived() =>
         new(ProblemCode.DurabilityTimeout, $"the write is applied at the site {site.Name}, and has not come here yet") { Outcome = ProblemOutcome.Applied };

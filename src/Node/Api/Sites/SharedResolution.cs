@@ -14,6 +14,10 @@ namespace RaftCluster.Node.Api;
 internal sealed class SharedResolution(string table, byte[] key, JsonElement? value, string context) : TableWrite(table)
 {
     /// <inheritdoc/>
+    public override Problem? Authorize(RequestContext request, Caller caller) =>
+        caller.Require(Right.Write) ?? RequestAccess.OfRow(request, caller, TableName, key);
+
+    /// <inheritdoc/>
     protected override Plan Prepare(RequestContext request, Table found, Moment moment)
     {
         var row = Array.Empty<byte>();

@@ -8,6 +8,10 @@ namespace RaftCluster.Node.Api;
 internal sealed class TableLookup(string table) : Lookup
 {
     /// <inheritdoc/>
+    public override Problem? Authorize(RequestContext request, Caller caller) =>
+        caller.Require(Right.Read) ?? RequestAccess.OfTable(caller, table);
+
+    /// <inheritdoc/>
     protected override Result Find(RequestContext request, IRowReader view, long revision)
     {
         var (found, newest) = (request.Node.Definitions.FindWhole(view, table, revision), view.Position.Revision);
@@ -20,6 +24,10 @@ internal sealed class TableLookup(string table) : Lookup
 /// <summary>Lists all tables, the built-in one first.</summary>
 internal sealed class TableListing : Lookup
 {
+    /// <inheritdoc/>
+    public override Problem? Authorize(RequestContext request, Caller caller) =>
+        caller.Require(Right.Read) ?? (caller.IsLimited ? caller.Beyond("the list of tables") : null);
+
     /// <inheritdoc/>
     protected override Result Find(RequestContext request, IRowReader view, long revision)
     {

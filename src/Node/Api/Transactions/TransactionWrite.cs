@@ -9,6 +9,9 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
     private bool _isOlder;
 
     /// <inheritdoc/>
+    public override Problem? Authorize(RequestContext request, Caller caller) => RequestAccess.OfTransaction(request, input);
+
+    /// <inheritdoc/>
     public override Plan Prepare(RequestContext request)
     {
         using var rows = request.Node.Store.Read();

@@ -18,7 +18,7 @@ internal sealed class AuthService(Http.HttpServices api, EtcdHeaders headers)
     /// <summary>Logs a client in.</summary>
     public async ValueTask<Reply> AuthenticateAsync(EtcdCall call, AuthenticateRequest request)
     {
-        if (api.Authenticator is not { } keeper)
+        if (api.Authenticator is not { } authenticator)
         {
             return EtcdStatus.AuthenticationOff;
         }
@@ -26,7 +26,7 @@ internal sealed class AuthService(Http.HttpServices api, EtcdHeaders headers)
         var named = request.Password.StartsWith($"{request.Name}.", StringComparison.Ordinal) ? request.Password : $"{request.Name}.{request.Password}";
         foreach (var token in IsRoot(request.Name) ? [request.Password, named] : (string[])[named])
         {
-            var (caller, problem) = await FindAsync(keeper, new Credentials($"Bearer {token}"));
+            var (caller, problem) = await FindAsync(authenticator, new Credentials($"Bearer {token}"));
             if (problem is { Retryable: true })
             {
                 return EtcdStatus.NoLeader;
@@ -42,8 +42,8 @@ internal sealed class AuthService(Http.HttpServices api, EtcdHeaders headers)
         return EtcdStatus.AuthenticationFailed;
     }
 
-    private static async ValueTask<(Caller? Caller, Problem? Problem)> FindAsync(Authenticator keeper, Credentials shown) =>
-        keeper.Find(shown) is { } known ? (known, null) : await keeper.FindNewestAsync(shown);
+    private static async ValueTask<(Caller? Caller, Problem? Problem)> FindAsync(Authenticator authenticator, Credentials shown) =>
+        authenticator.Find(shown) is { } known ? (known, null) : await authenticator.FindNewestAsync(shown);
 
     private static bool IsRoot(string name) => name is "root" or Authenticator.NameOfFile;
 }

@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Etcd.Rows;
 /// <param name="api">What the node consists of.</param>
 /// <param name="headers">Makes the answers' headers.</param>
 /// <param name="proposals">Proposes what changes something.</param>
-internal sealed class KeyValueService(Http.HttpServices api, EtcdHeaders headers, Proposals proposals)
+internal sealed class KeyValueService(Http.HttpServices api, EtcdHeaders headers, EtcdProposals proposals)
 {
     /// <summary>The method that does several things together.</summary>
     public const string Transact = "/etcdserverpb.KV/Txn";
@@ -173,7 +173,7 @@ internal sealed class KeyValueService(Http.HttpServices api, EtcdHeaders headers
     /// <returns>Why it can't tell; null when it has.</returns>
     public async ValueTask<EtcdStatus?> ConfirmAsync(EtcdCall call)
     {
-        if (api.Consensus.Leadership.IsRebuilding || await api.Gate.ConfirmAsync(call.Deadline.Token) != Passage.Open)
+        if (await WaitForReadIndexAsync(call) != Passage.Open)
         {
             return EtcdStatus.TimedOut;
         }
@@ -195,7 +195,7 @@ internal sealed class KeyValueService(Http.HttpServices api, EtcdHeaders headers
             }
         }
 
-        if (api.Consensus.Leadership.IsRebuilding || await api.Gate.ConfirmAsync(call.Deadline.Token) != Passage.Open)
+        if (await WaitForReadIndexAsync(call) != Passage.Open)
         {
             return isLocal ? null : EtcdStatus.TimedOut;
         }
@@ -203,6 +203,9 @@ internal sealed class KeyValueService(Http.HttpServices api, EtcdHeaders headers
         // Other requests go on at revision 0, but programs watch from the revision of a read: it is refused if there can be none.
         return await proposals.BeginAsync(call);
     }
+
+    private ValueTask<Passage> WaitForReadIndexAsync(EtcdCall call) =>
+        api.Consensus.Leadership.IsRebuilding ? new(Passage.NotCaughtUp) : api.Gate.ConfirmAsync(call.Deadline.Token);
 
     /// <summary>What else a put is refused with when members of an earlier version would end at its key.</summary>
     private static EtcdStatus Explain(EtcdStatus refusal, int key) => refusal == EtcdStatus.NotCapable && key > FieldLimits.MaximumKeyLength

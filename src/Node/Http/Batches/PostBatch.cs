@@ -29,8 +29,6 @@ internal static class PostBatch
                 problem = Refusals.OfInput(fault);
             }
 
-            problem ??= RequestAccess.OfBatch(call, items);
-
             await (problem is not null ? call.RefuseAsync(problem)
                 : HomeRequest.Of(call, items.Select(static item => item.Input)) is { } home ? home.TransactAsync(request!.Body)
                 : BatchWrite.RunAsync(call, items, request!.Body));

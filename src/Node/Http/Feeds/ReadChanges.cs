@@ -18,7 +18,7 @@ internal static class ReadChanges
     private static ValueTask AnswerAsync(Call call, FeedQuery query)
     {
         var (api, form) = (call.Api, FeedForms.Of(call.Request.Headers.Accept.ToString()));
-        if (query.Check(api, out var revision) is { } problem)
+        if (query.Check(call, out var revision) is { } problem)
         {
             return call.RefuseAsync(problem);
         }

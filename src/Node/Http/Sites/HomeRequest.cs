@@ -57,8 +57,7 @@ internal sealed partial class HomeRequest(Call call, SiteRow site, byte[] key, s
             call.Request.BodyReader.AdvanceTo(body.End);
         }
 
-        problem ??= call.Query.Take("lease") is null ? null
-            : Problem.Malformed("lease", $"lease is of this cluster, and the row is written at the site {site.Name}: use ttl");
+        problem ??= Here.Check(key, namesLease: call.Query.Take("lease") is not null);
         using var deadline = call.StartDeadline();
         string? match = null;
         if (problem is null && call.Terms.IfMatch is { } tags)
@@ -106,13 +105,13 @@ internal sealed partial class HomeRequest(Call call, SiteRow site, byte[] key, s
         {
             if (answer.StatusCode is not (HttpStatusCode.OK or HttpStatusCode.NotFound))
             {
-                return (HomeWrite.Away($"the row is written at the site {site.Name}, which answers {(int)answer.StatusCode} {answer.ReasonPhrase}; nothing was done"), null);
+                return (Here.NotDone($"which answers {(int)answer.StatusCode} {answer.ReasonPhrase}"), null);
             }
 
             using var json = JsonDocument.Parse(await answer.Content.ReadAsByteArrayAsync(call.Aborted));
             return answer.IsSuccessStatusCode && json.RootElement.GetProperty("versions")[0].GetProperty("id").ValueEquals(id)
                 ? (null, answer.Headers.ETag?.Tag)
-                : (new Problem(ProblemCode.PreconditionFailed, $"the row was written at the site {site.Name} since; nothing changed", HeaderNames.IfMatch), null);
+                : (Here.Overtaken(), null);
         }
     }
 
@@ -133,7 +132,7 @@ internal sealed partial class HomeRequest(Call call, SiteRow site, byte[] key, s
                 {
                     // The client's token was good for this here: what lacks is this site's own.
                     answer.Dispose();
-                    return (null, HomeWrite.Away($"the row is written at the site {site.Name}, which refuses this one's token: see --site-tokens; nothing was done"));
+                    return (null, Here.NotDone("which refuses this one's token: see --site-tokens"));
                 }
 
                 if (answer.StatusCode >= HttpStatusCode.InternalServerError)
@@ -149,19 +148,14 @@ internal sealed partial class HomeRequest(Call call, SiteRow site, byte[] key, s
                 client.Avoid(url);
                 if (content.Begun)
                 {
-                    return (null, new Problem(
-                        ProblemCode.CommitTimeout, $"the write was sent to the site {site.Name}, and no answer came: it may or may not be applied")
-                    {
-                        Outcome = ProblemOutcome.Unknown,
-                        Retryable = call.Terms.IsRepeatable,
-                    });
+                    return (null, Here.Unanswered());
                 }
 
                 why = LinkFault.Of(failed).Message;
             }
         }
 
-        return (null, HomeWrite.Away($"the row is written at the site {site.Name}, and {why}; nothing was done"));
+        return (null, Here.NotDone($"and {why}"));
     }
 
     private void CopyHeaders(HttpRequestMessage request, string method, string? match, Deadline deadline)
@@ -234,7 +228,7 @@ internal sealed partial class HomeRequest(Call call, SiteRow site, byte[] key, s
     /// <summary>Whether the row here is the one that this request wrote, and not that of a later writer.</summary>
     private async ValueTask<bool> IsOwnAsync(Row row, Row? before, HttpResponseMessage written, Deadline deadline)
     {
-        if (key.Length == 0 ? row.Version == 1 : row.Created == before?.Created && row.Version == before.Version + 1 && !written.Headers.Contains(HeaderNames.Replayed))
+        if (Here.IsCertainlyOwn(row, before, madeKey: key.Length == 0))
         {
             return true;
         }

@@ -27,8 +27,6 @@ internal static class Transact
                 problem = Refusals.OfInput(fault);
             }
 
-            problem ??= RequestAccess.OfTransaction(call, input!);
-
             await (problem is not null ? call.RefuseAsync(problem)
                 : TransactionQuery.IsOne(call, input!) ? TransactionRead.AnswerAsync(call, input!, request!.Body)
                 : HomeRequest.Of(call, [input!]) is { } home ? home.TransactAsync(request!.Body)

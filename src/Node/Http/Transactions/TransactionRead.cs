@@ -26,6 +26,9 @@ internal sealed class TransactionRead(TransactionInput input, ReadOnlyMemory<byt
     }
 
     /// <inheritdoc/>
+    public override Problem? Authorize(RequestContext request, Caller caller) => RequestAccess.OfTransaction(request, input);
+
+    /// <inheritdoc/>
     public override async ValueTask ShowAsync(Call call, IRowReader view)
     {
         using (view)

@@ -7,10 +7,10 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Http.Access;
 
 /// <summary>
-/// Reads the keys that a request names, for <see cref="RequestAccess"/> to decide. This comes before the handler, because a token hears that it may
-/// not before it hears what else is wrong. Malformed keys are let through: the handler refuses them.
+/// Refuses a limited token by the request's target alone: before the body is read, and before the token hears what else is wrong.
+/// Passing here grants nothing, because <c>Api</c> checks the parsed request. Malformed keys are let through: the handler refuses them.
 /// </summary>
-internal static class Authorization
+internal static class EarlyRefusal
 {
     /// <summary>Of a table's definition.</summary>
     public static Problem? OfTable(Call call, Caller caller) =>
@@ -64,6 +64,6 @@ internal static class Authorization
     /// <summary>Of what is told by the request's body, or is about no rows.</summary>
     public static Problem? OfNone(Call call, Caller caller) => null;
 
-    private static long? LeaseNamed(Call call) =>
-        QueryParameters.Read(call.Target.Query, out var query) is null && query.Take("lease") is { } text ? Numbers.Read(text, 1, long.MaxValue) : null;
+    private static long LeaseNamed(Call call) =>
+        QueryParameters.Read(call.Target.Query, out var query) is null && query.Take("lease") is { } text ? Numbers.Read(text, 1, long.MaxValue) ?? 0 : 0;
 }
