@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Etcd;
 
 /// <summary>Proposes the transactions of etcd's clients, and tells what came of them in etcd's terms.</summary>
 /// <param name="api">What the node consists of.</param>
-internal sealed class EtcdProposals(Http.HttpServices api)
+internal sealed class EtcdProposals(NodeServices api)
 {
     /// <summary>A node that is cut off answers from its own copy after this time.</summary>
     private static readonly TimeSpan _catchUp = TimeSpan.FromSeconds(1);

@@ -113,6 +113,12 @@ public sealed class RequestTests
         await ExpectAsync(mayRead, request => ReadPath.RunAsync(request, new LockLookup("a")));
         await ExpectAsync(mayRead && prefix == "", request => ConflictRequests.ListAsync(request, "carts", null, 1));
         await ExpectAsync(mayRead && prefix == "", request => LeaseRequests.ReadAsync(request, 1));
+        await ExpectAsync(mayRead && prefix == "", request => CopyTableRequests.SurveyAsync(request, "carts"));
+        await ExpectAsync(true, request => ClusterRequests.ChangeMembersAsync(request, change: null, body: default));
+        await ExpectAsync(false, request => CopyTableRequests.CompareAsync(request, "carts", acceptsLoss: true));
+        await ExpectAsync(false, request => LeadershipRequests.TransferAsync(request, to: null, []));
+        await ExpectAsync(false, request => LeadershipRequests.DrainAsync(request, id: null, drained: true, []));
+        await ExpectAsync(false, request => BackupRequest.RunAsync(request, since: null));
         await ExpectAsync(false, request => ReadPath.RunAsync(request, new TokenListing()));
         await ExpectAsync(false, request => WritePath.RunAsync(request, new TableDrop("carts", Precondition.None), body: default));
 

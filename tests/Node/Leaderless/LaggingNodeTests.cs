@@ -49,7 +49,7 @@ public sealed class LaggingNodeTests
     [Theory]
     [InlineData("Raft-Durability: quorum", 404)]
     [InlineData("If-Match: *", 412)]
-    public async Task Delete_of_an_absent_row_on_a_lagging_follower_is_a_replay_only_the_second_time(string header, int status)
+    public async Task First_delete_of_an_absent_row_on_a_lagging_follower_is_no_replay(string header, int status)
     {
         var pair = await TestNode.PairAsync(options => options with { Wait = TimeSpan.FromMinutes(5) });
         await using var leader = pair.Leader;
@@ -68,7 +68,7 @@ public sealed class LaggingNodeTests
     }
 
     [Fact]
-    public async Task Node_told_by_another_copy_that_the_table_is_dropped_serves_it_no_more()
+    public async Task Node_told_of_a_drop_by_another_copy_serves_the_table_no_more()
     {
         await using var copies = TestCopies.Start(3);
         var (node, table, one) = (copies[3].Node, copies[3].Table, new RowTerms(W: 1, R: 1));
@@ -100,7 +100,7 @@ public sealed class LaggingNodeTests
     }
 
     [Fact]
-    public async Task Write_on_a_follower_that_only_heard_of_the_drop_reaches_the_new_table()
+    public async Task Write_on_a_follower_told_of_the_drop_reaches_the_new_table()
     {
         var pair = await TestNode.PairAsync(options => options with { Wait = TimeSpan.FromMinutes(5) });
         await using var leader = pair.Leader;

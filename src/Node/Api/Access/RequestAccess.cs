@@ -10,6 +10,11 @@ internal static class RequestAccess
     public static Problem? Of(RequestContext request, IAuthorizable parsed) =>
         request.Caller is { Right: < Right.Admin } caller ? parsed.Authorize(request, caller) : null;
 
+    /// <summary>Of a request that names no keys. A limited token may make it only if it shows nothing of the rows.</summary>
+    public static Problem? OfRole(RequestContext request, Right right) => request.Caller is not { } caller
+        ? null
+        : caller.Require(right) ?? (caller.IsLimited && right > Right.Monitor ? caller.Beyond("requests that name no keys") : null);
+
     /// <summary>Of keys that are read or written.</summary>
     public static Problem? OfKeys(RequestContext request, TouchedKeys keys) => request.Caller?.Require(keys);
 

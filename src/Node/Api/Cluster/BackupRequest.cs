@@ -12,6 +12,12 @@ internal static class BackupRequest
     /// <summary>Answers with the changes since a revision, or with a full backup for null.</summary>
     public static async ValueTask RunAsync(RequestContext request, long? since)
     {
+        if (RequestAccess.OfRole(request, Right.Admin) is { } forbidden)
+        {
+            await request.RefuseAsync(forbidden);
+            return;
+        }
+
         if (await OpenAsync(request) is { } stale)
         {
             await request.RefuseAsync(stale);

@@ -9,7 +9,12 @@ namespace RaftCluster.Node.Api;
 internal static class ClusterRequests
 {
     /// <summary>Has the leader change the members, and list them. Without a change it only lists them.</summary>
-    public static ValueTask ChangeMembersAsync(RequestContext request, MemberChange? change, ReadOnlyMemory<byte> body) => LeaderPath.RunAsync(
+    public static ValueTask ChangeMembersAsync(RequestContext request, MemberChange? change, ReadOnlyMemory<byte> body) =>
+        RequestAccess.OfRole(request, change is null ? Right.Monitor : Right.Admin) is { } forbidden
+            ? request.RefuseAsync(forbidden)
+            : ChangeAtLeaderAsync(request, change, body);
+
+    private static ValueTask ChangeAtLeaderAsync(RequestContext request, MemberChange? change, ReadOnlyMemory<byte> body) => LeaderPath.RunAsync(
         request,
         async (request, cancellation) => (change is null ? null : await request.Node.Consensus.ChangeMembersAsync(change, cancellation)) switch
         {

@@ -11,6 +11,12 @@ internal static class LeadershipRequests
     /// <summary>Has the leader hand over to a node; null stands for the best one.</summary>
     public static async ValueTask TransferAsync(RequestContext request, string? to, byte[] body)
     {
+        if (RequestAccess.OfRole(request, Right.Admin) is { } forbidden)
+        {
+            await request.RefuseAsync(forbidden);
+            return;
+        }
+
         var result = to is not null && ClusterRequests.MemberOf(request.Node, to) is null ? NoMember(to) : (Result?)null;
         using var deadline = request.StartDeadline();
         try
@@ -72,6 +78,12 @@ internal static class LeadershipRequests
 
     private static async ValueTask RunOnAsync(RequestContext request, string? id, byte[] body, Func<NodeServices, CancellationToken, ValueTask<Result>> act)
     {
+        if (RequestAccess.OfRole(request, Right.Admin) is { } forbidden)
+        {
+            await request.RefuseAsync(forbidden);
+            return;
+        }
+
         var self = request.Node.Options.Node;
         using var deadline = request.StartDeadline();
         await request.AnswerAsync(ClusterRequests.MemberOf(request.Node, id ?? self) is not { } member ? NoMember(id ?? self)

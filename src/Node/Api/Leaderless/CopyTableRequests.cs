@@ -8,13 +8,20 @@ internal static class CopyTableRequests
 {
     /// <summary>Answers with what each node has.</summary>
     public static ValueTask SurveyAsync(RequestContext request, string name) => RunAsync(
-        request, name, async (node, table) => new Result.CopiesListed(name, node.Waiting, await node.Survey.AskAsync(table, request.Aborted)));
+        request, Right.Read, name, async (node, table) => new Result.CopiesListed(name, node.Waiting, await node.Survey.AskAsync(table, request.Aborted)));
 
     /// <summary>Compares the copies, and has each get what it lacks.</summary>
-    public static ValueTask CompareAsync(RequestContext request, string name, bool acceptsLoss) => RunAsync(request, name, async (node, table) =>
+    public static ValueTask CompareAsync(RequestContext request, string name, bool acceptsLoss) => RunAsync(request, Right.Admin, name, async (node, table) =>
         new Result.CopiesCompared(name, await (acceptsLoss ? node.Survey.AcceptLossAsync(table, request.Aborted) : node.Survey.CompareAsync(table, request.Aborted))));
 
-    private static async ValueTask RunAsync(RequestContext request, string name, Func<LeaderlessNode, Table, Task<Result>> act) =>
+    private static async ValueTask RunAsync(RequestContext request, Right right, string name, Func<LeaderlessNode, Table, Task<Result>> act)
+    {
+        if (RequestAccess.OfRole(request, right) is { } forbidden)
+        {
+            await request.RefuseAsync(forbidden);
+            return;
+        }
+
         await request.AnswerAsync((RequestRouter.Leaderless(request.Node, name) ?? await RequestRouter.FindNewestAsync(request, name)) switch
         {
             null => new Result.Refused(TableChecks.Absent(name)),
@@ -22,4 +29,5 @@ internal static class CopyTableRequests
                 "table", $"{name} has a leader, whose log makes all copies the same: only tables without one have copies that can differ")),
             var table => await act(request.Node.Leaderless!, table),
         });
+    }
 }

@@ -5,7 +5,10 @@ namespace RaftCluster.Node.Api;
 /// <summary>Lists the other sites and their links, which the leader keeps.</summary>
 internal static class SiteListing
 {
-    public static ValueTask RunAsync(RequestContext request) => LeaderPath.RunAsync(request, static async (request, cancellation) =>
+    public static ValueTask RunAsync(RequestContext request) =>
+        RequestAccess.OfRole(request, Right.Monitor) is { } forbidden ? request.RefuseAsync(forbidden) : ListAsync(request);
+
+    private static ValueTask ListAsync(RequestContext request) => LeaderPath.RunAsync(request, static async (request, cancellation) =>
     {
         _ = request.Node.Sites!.IsNamed || await request.Node.Sites.WaitForNameAsync(cancellation);
         using var rows = request.Node.Store.Read();

@@ -25,8 +25,7 @@ internal sealed class TableLookup(string table) : Lookup
 internal sealed class TableListing : Lookup
 {
     /// <inheritdoc/>
-    public override Problem? Authorize(RequestContext request, Caller caller) =>
-        caller.Require(Right.Read) ?? (caller.IsLimited ? caller.Beyond("the list of tables") : null);
+    public override Problem? Authorize(RequestContext request, Caller caller) => RequestAccess.OfRole(request, Right.Read);
 
     /// <inheritdoc/>
     protected override Result Find(RequestContext request, IRowReader view, long revision)

@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Etcd.Access;
 /// </summary>
 /// <param name="api">What the node consists of.</param>
 /// <param name="headers">Makes the answers' headers.</param>
-internal sealed class AuthService(Http.HttpServices api, EtcdHeaders headers)
+internal sealed class AuthService(NodeServices api, EtcdHeaders headers)
 {
     /// <summary>Tells whether clients need to log in.</summary>
     public ValueTask<Reply> StatusAsync(EtcdCall call, AuthStatusRequest request) =>

@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Etcd.Access;
 
 /// <summary>Tells who an etcd client is, and refuses as etcd does.</summary>
 /// <param name="api">What the node consists of.</param>
-internal sealed class EtcdAccess(Http.HttpServices api)
+internal sealed class EtcdAccess(NodeServices api)
 {
     private const string Scheme = "Bearer ";
 

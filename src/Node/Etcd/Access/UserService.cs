@@ -18,7 +18,7 @@ namespace RaftCluster.Node.Etcd.Access;
 /// <param name="headers">Makes the answers' headers.</param>
 /// <param name="proposals">Proposes what changes something.</param>
 /// <param name="keys">Tells whether this node's rows are the newest.</param>
-internal sealed class UserService(Http.HttpServices api, EtcdHeaders headers, EtcdProposals proposals, KeyValueService keys)
+internal sealed class UserService(NodeServices api, EtcdHeaders headers, EtcdProposals proposals, KeyValueService keys)
 {
     private const string Root = "root";
 

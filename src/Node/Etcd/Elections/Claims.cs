@@ -20,7 +20,7 @@ namespace RaftCluster.Node.Etcd.Elections;
 /// <param name="rows">Reads and writes rows.</param>
 /// <param name="leases">Makes leases for clients that bring none.</param>
 /// <param name="leader">Has the leader answer.</param>
-internal sealed class Claims(Http.HttpServices api, KeyValueService rows, LeaseService leases, LeaderCalls leader)
+internal sealed class Claims(NodeServices api, KeyValueService rows, LeaseService leases, LeaderCalls leader)
 {
     /// <summary>The time to live of a lease that is made here, in seconds, as in etcd.</summary>
     private const long OwnLease = 60;

@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Etcd.Elections;
 /// <param name="headers">Makes the answers' headers.</param>
 /// <param name="claims">The claims to an election's name: the oldest leads.</param>
 /// <param name="rows">Reads the leader's row.</param>
-internal sealed class ElectionService(Http.HttpServices api, EtcdHeaders headers, Claims claims, KeyValueService rows)
+internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Claims claims, KeyValueService rows)
 {
     /// <summary>Waits to be elected.</summary>
     public async ValueTask<Reply> CampaignAsync(EtcdCall call, CampaignRequest request)

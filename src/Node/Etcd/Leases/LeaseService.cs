@@ -17,7 +17,7 @@ namespace RaftCluster.Node.Etcd.Leases;
 /// <param name="proposals">Proposes what changes something.</param>
 /// <param name="leader">Has the leader answer.</param>
 /// <param name="rows">Tells whether this node's rows are the newest.</param>
-internal sealed class LeaseService(Http.HttpServices api, EtcdHeaders headers, EtcdProposals proposals, LeaderCalls leader, KeyValueService rows)
+internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdProposals proposals, LeaderCalls leader, KeyValueService rows)
 {
     /// <summary>The method that keeps leases alive.</summary>
     public const string KeepAlive = "/etcdserverpb.Lease/LeaseKeepAlive";

@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Etcd.Rows;
 /// <param name="api">What the node consists of.</param>
 /// <param name="headers">Makes the answers' headers.</param>
 /// <param name="proposals">Proposes what changes something.</param>
-internal sealed class KeyValueService(Http.HttpServices api, EtcdHeaders headers, EtcdProposals proposals)
+internal sealed class KeyValueService(NodeServices api, EtcdHeaders headers, EtcdProposals proposals)
 {
     /// <summary>The method that does several things together.</summary>
     public const string Transact = "/etcdserverpb.KV/Txn";

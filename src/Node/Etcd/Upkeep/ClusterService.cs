@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Rows;
@@ -11,7 +12,7 @@ namespace RaftCluster.Node.Etcd.Upkeep;
 /// <param name="api">What the node consists of.</param>
 /// <param name="headers">Makes the answers' headers.</param>
 /// <param name="rows">Tells whether what this node knows is the newest.</param>
-internal sealed class ClusterService(Http.HttpServices api, EtcdHeaders headers, KeyValueService rows)
+internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, KeyValueService rows)
 {
     private static readonly EtcdStatus _noAddition = EtcdStatus.Unsupported("raftcluster: 'raftctl member add' adds a member, or its own option --join");
 

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Wire;
 using RaftCluster.Node.Rpc;
@@ -7,7 +8,7 @@ namespace RaftCluster.Node.Etcd.Upkeep;
 
 /// <summary>gRPC's own service <c>Health</c>, which probes and balancers ask (grpc/grpc, doc/health-checking.md).</summary>
 /// <param name="api">What the node consists of.</param>
-internal sealed class HealthService(Http.HttpServices api)
+internal sealed class HealthService(NodeServices api)
 {
     private static readonly EtcdStatus _unknown = new(StatusCode.NotFound, "unknown service");
     private static readonly TimeSpan _period = TimeSpan.FromSeconds(1);

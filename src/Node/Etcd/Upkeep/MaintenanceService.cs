@@ -13,7 +13,7 @@ namespace RaftCluster.Node.Etcd.Upkeep;
 /// <summary>etcd's service <c>Maintenance</c>.</summary>
 /// <param name="api">What the node consists of.</param>
 /// <param name="headers">Makes the answers' headers.</param>
-internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders headers)
+internal sealed class MaintenanceService(NodeServices api, EtcdHeaders headers)
 {
     /// <summary>The version of etcd's protocol that is spoken. Clients read numbers from it, so it has nothing else.</summary>
     public const string Version = "3.5.16";

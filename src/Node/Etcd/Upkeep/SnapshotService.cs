@@ -13,7 +13,7 @@ namespace RaftCluster.Node.Etcd.Upkeep;
 /// <summary>The method <c>Snapshot</c> of etcd's service <c>Maintenance</c>: this node's rows and leases as a file that etcd is restored from.</summary>
 /// <param name="api">What the node consists of.</param>
 /// <param name="headers">Makes the answers' headers.</param>
-internal sealed class SnapshotService(Http.HttpServices api, EtcdHeaders headers)
+internal sealed class SnapshotService(NodeServices api, EtcdHeaders headers)
 {
     /// <summary>So much of the rows is sorted in memory.</summary>
     private const int MostInMemory = 32 << 20;

@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Etcd.Watches;
 /// One stream with any number of watches. One task reads what the client asks for, one serves all watches in turn, so nothing
 /// that it says of how far they are can overtake an event.
 /// </summary>
-internal sealed class WatchStream(Http.HttpServices api, EtcdHeaders headers, EtcdProposals proposals, EtcdCall call, IEtcdStream stream)
+internal sealed class WatchStream(NodeServices api, EtcdHeaders headers, EtcdProposals proposals, EtcdCall call, IEtcdStream stream)
 {
     /// <summary>Stands for all watches of the stream.</summary>
     private const long All = -1;
