@@ -17,5 +17,17 @@ export async function takeLock(name: string): Promise<number | undefined> {
   return data?.fence;
 }
 
+export async function saveUser(key: string, name: string): Promise<unknown> {
+  const params = { path: { table: 'users', key } };
+  await client.PUT('/v1/tables/{table}/rows/{key}', { params, body: { name } });
+  const { data } = await client.GET('/v1/tables/{table}/rows/{key}', { params });
+  return data?.name;
+}
+
+export async function findLeader(): Promise<string | undefined> {
+  const { data } = await client.GET('/v1/cluster');
+  return data?.leader?.url;
+}
+
 // @ts-expect-error The types know which operations there are.
 export const misspelt = () => client.POST('/v1/txn', { body: { then: [{ op: 'ad', key: 'visits' }] } });

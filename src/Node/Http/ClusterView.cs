@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Globalization;
 using System.Text.Json;
 using RaftCluster.Node.Api;
@@ -37,164 +36,43 @@ internal static class ClusterView
     {
         var space = api.Space;
         var usage = space is null ? null : await space.UsageAsync(aborted);
+        // One reading of the store, so that index, revision and hash belong together.
         var applied = api.Store.Applied;
-        var status = api.Consensus.Status;
-        var body = new ArrayBufferWriter<byte>(1024);
-        using (var json = new Utf8JsonWriter(body))
-        {
-            json.WriteStartObject();
-            json.WriteString("id", IdOf(api));
-            json.WriteString("name", api.Options.Cluster);
-            json.WriteNumber("epoch", api.History.Epoch);
-            json.WriteString("node", status.Self.Id);
-            json.WriteString("role", HttpCodes.Text(status.Role));
-            json.WritePropertyName("leader");
-            Call.WriteLeader(json, status.Leader);
-            json.WriteNumber("term", status.Term);
-            json.WriteNumber("firstIndex", status.FirstIndex);
-            json.WriteNumber("lastIndex", status.LastIndex);
-            json.WriteNumber("commitIndex", status.CommitIndex);
-            // One reading of the store, so that index, revision and hash belong together.
-            json.WriteNumber("appliedIndex", applied.Index);
-            json.WriteNumber("revision", applied.Revision);
-            json.WriteNumber("oldestRevision", KeptHistory.OldestRevision(api));
-            json.WriteString("stateHash", applied.StateHash.ToString());
-            json.WriteString("version", Product.Version);
-            json.WriteString("started", Product.Started);
-            json.WriteNumber("pid", Environment.ProcessId);
-            json.WriteNumber("stateVersion", status.StateVersion);
-            json.WriteNumber("ownStateVersion", status.OwnStateVersion);
-            json.WriteString("failover", HttpCodes.Text(status.Failover));
-            json.WriteBoolean("drained", status.IsDrained);
-            if (status.RebuildReason is { } lost)
-            {
-                json.WriteString("rebuilding", lost);
-            }
-
-            json.WriteNumber("configurationIndex", status.Configuration);
-            if (usage is not null)
-            {
-                WriteDisk(json, space!, usage);
-            }
-
-            json.WriteStartArray("members");
-            foreach (var member in status.Members)
-            {
-                Write(json, member, status);
-            }
-
-            json.WriteEndArray();
-            if (api.Backups.Report is { } report)
-            {
-                Write(json, report);
-            }
-
-            WriteLoad(json, api);
-
-            json.WriteEndObject();
-        }
-
-        return body.WrittenSpan.ToArray();
+        var (status, load) = (api.Consensus.Status, api.Diagnosis.Load);
+        var body = new ClusterBody(
+            IdOf(api), api.Options.Cluster, api.History.Epoch, status.Self.Id, HttpCodes.Text(status.Role), LeaderBody.Of(status.Leader), status.Term,
+            status.FirstIndex, status.LastIndex, status.CommitIndex,
+            applied.Index, applied.Revision, KeptHistory.OldestRevision(api), applied.StateHash.ToString(),
+            Product.Version, Product.Started, Environment.ProcessId, status.StateVersion, status.OwnStateVersion,
+            HttpCodes.Text(status.Failover), status.IsDrained, status.RebuildReason, status.Configuration,
+            Disk: usage is null ? null : Show(space!, usage),
+            Members: [.. status.Members.Select(member => Show(member, status.LastIndex))],
+            Backup: api.Backups.Report is { } report ? Show(report) : null,
+            Load: new(LatencyBody.Of(load.Reads.Read()), LatencyBody.Of(load.Writes.Read()), load.Failed, LatencyBody.Of(api.Diagnosis.Syncs.Read())));
+        return JsonSerializer.SerializeToUtf8Bytes(body, AnswerJson.Default.ClusterBody);
     }
 
-    private static void WriteLoad(Utf8JsonWriter json, HttpServices api)
-    {
-        var load = api.Diagnosis.Load;
-        json.WriteStartObject("load");
-        json.WritePropertyName("reads");
-        NodeView.Write(json, load.Reads.Read());
-        json.WritePropertyName("writes");
-        NodeView.Write(json, load.Writes.Read());
-        json.WriteNumber("failed", load.Failed);
-        json.WritePropertyName("syncs");
-        NodeView.Write(json, api.Diagnosis.Syncs.Read());
-        json.WriteEndObject();
-    }
-
-    private static void WriteDisk(Utf8JsonWriter json, NodeSpace space, DiskUsage usage)
+    private static DiskBody Show(NodeSpace space, DiskUsage usage)
     {
         var room = space.Room;
-        json.WriteStartObject("disk");
-        json.WriteString("folder", space.Folder);
-        json.WriteNumber("total", room.Total);
-        json.WriteNumber("free", room.Free);
-        json.WriteNumber("reserve", room.Reserve);
-        json.WriteNumber("working", room.Working);
-        json.WriteBoolean("low", room.IsLow);
-        json.WriteNumber("log", usage.Log);
-        json.WriteNumber("spare", usage.Spare);
-        json.WriteNumber("rows", usage.Rows);
-        json.WriteNumber("snapshots", usage.Snapshots);
-        json.WriteNumber("aside", usage.Aside);
-        json.WriteNumber("backups", usage.Backups);
-        json.WriteNumber("other", usage.Other);
-        json.WriteEndObject();
+        return new(
+            space.Folder, room.Total, room.Free, room.Reserve, room.Working, room.IsLow,
+            usage.Log, usage.Spare, usage.Rows, usage.Snapshots, usage.Aside, usage.Backups, usage.Other);
     }
 
-    private static void Write(Utf8JsonWriter json, BackupReport report)
+    private static BackupBody Show(BackupReport report)
     {
-        json.WriteStartObject("backup");
-        json.WriteString("folder", report.Folder);
-        if (report.Newest is { } newest)
-        {
-            json.WriteString("file", Path.GetFileName(newest.Path));
-            json.WriteString("kind", newest.Header.Kind);
-            json.WriteString("at", newest.Header.CreatedAt.UtcDateTime);
-            json.WriteNumber("revision", newest.Header.Revision);
-            json.WriteNumber("bytes", newest.Bytes);
-        }
-
-        if (report.Next is { } next)
-        {
-            json.WriteString("next", next.UtcDateTime);
-        }
-
-        json.WriteString("error", report.Error);
-        json.WriteEndObject();
+        var (folder, newest, next, error) = report;
+        var header = newest?.Header;
+        return new(folder, Path.GetFileName(newest?.Path), header?.Kind, header?.CreatedAt.UtcDateTime, header?.Revision, newest?.Bytes, next?.UtcDateTime, error);
     }
 
-    private static void Write(Utf8JsonWriter json, MemberStatus status, ConsensusStatus cluster)
+    private static ClusterMemberBody Show(MemberStatus status, long lastIndex)
     {
-        var member = status.Member;
-        json.WriteStartObject();
-        json.WriteString("id", member.Id);
-        json.WriteString("role", MemberWords.Of(status.Configured.Role));
-        json.WriteString("url", Addresses.Show(member.Url));
-        json.WriteString("peer", member.Peer.ToString());
-        WriteNumber(json, "matchIndex", status.MatchIndex);
-        WriteNumber(json, "lag", status.MatchIndex is { } match ? Math.Max(0, cluster.LastIndex - match) : null);
-        WriteNumber(json, "lastContactMs", (long?)status.LastContact?.TotalMilliseconds);
-        WriteNumber(json, "stateVersion", status.StateVersion);
-        if (status.Room is { } room)
-        {
-            json.WriteStartObject("disk");
-            json.WriteNumber("free", room.Free);
-            json.WriteBoolean("low", room.IsLow);
-            json.WriteEndObject();
-        }
-
-        if (status.Snapshot is { } snapshot)
-        {
-            json.WriteStartObject("snapshot");
-            json.WriteNumber("index", snapshot.Index);
-            json.WriteNumber("bytes", snapshot.Sent);
-            json.WriteNumber("totalBytes", snapshot.Total);
-            json.WriteEndObject();
-        }
-
-        json.WriteEndObject();
-    }
-
-    /// <summary>Writes a number, or null for one that is not known.</summary>
-    public static void WriteNumber(Utf8JsonWriter json, string name, long? number)
-    {
-        if (number is { } known)
-        {
-            json.WriteNumber(name, known);
-        }
-        else
-        {
-            json.WriteNull(name);
-        }
+        var member = MemberBody.Of(status, lastIndex);
+        return new(
+            member.Id, member.Role, member.Url, member.Peer, member.MatchIndex, member.Lag, member.LastContactMs, status.StateVersion,
+            Disk: status.Room is { } room ? new(room.Free, room.IsLow) : null,
+            Snapshot: status.Snapshot is { } snapshot ? new(snapshot.Index, snapshot.Sent, snapshot.Total) : null);
     }
 }

@@ -8,6 +8,10 @@ namespace RaftCluster.Node.Http;
 /// <summary>Describes compaction and backups.</summary>
 internal static class HistorySpec
 {
+    private static readonly Schema _compacted = ObjectOf(
+        Required("revision", Long),
+        Required("oldestRevision", Long, "The oldest revision that can be read: the one asked for, or a later one if history was dropped further before."));
+
     public static EndpointSpec Compact() => new("compact", "Drops history below a revision, on every node.")
     {
         Description = "Never current rows.",
@@ -27,12 +31,8 @@ internal static class HistorySpec
             .Closed().Between(1, 2)),
         Responses =
         [
-            new(200, "Older revisions can no longer be read, and are removed in the background.", Body.Json(ObjectOf(
-                Required("revision", Long),
-                Required(
-                    "oldestRevision",
-                    Long,
-                    "The oldest revision that can be read: the one asked for, or a later one if history was dropped further before.")))),
+            new(200, "Older revisions can no longer be read, and are removed in the background.", Body.Json(_compacted), ResponseHeaders.Replayed),
+            CommonSpec.Accepted,
         ],
     };
 

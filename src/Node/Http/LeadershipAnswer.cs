@@ -1,6 +1,9 @@
-using System.Buffers;
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Consensus;
+using static System.Text.Json.Serialization.JsonIgnoreCondition;
 
 namespace RaftCluster.Node.Http;
 
@@ -12,22 +15,21 @@ internal static class LeadershipAnswer
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         call.Response.ContentType = "application/json";
         call.Response.Headers.CacheControl = "no-store";
-        var body = new ArrayBufferWriter<byte>(256);
-        using (var json = new Utf8JsonWriter(body))
-        {
-            json.WriteStartObject();
-            if (led.IsDrained is { } isDrained)
-            {
-                json.WriteString("node", call.Api.Options.Node);
-                json.WriteBoolean("drained", isDrained);
-            }
-
-            json.WritePropertyName("leader");
-            Call.WriteLeader(json, led.Leader);
-            json.WriteNumber("term", led.Term);
-            json.WriteEndObject();
-        }
-
-        return call.EndAsync(body.WrittenSpan);
+        var leader = LeaderBody.Of(led.Leader);
+        return call.EndAsync(led.IsDrained is { } isDrained
+            ? JsonSerializer.SerializeToUtf8Bytes(new(call.Api.Options.Node, isDrained, leader, led.Term), AnswerJson.Default.DrainedBody)
+            : JsonSerializer.SerializeToUtf8Bytes(new(leader, led.Term), AnswerJson.Default.LeadershipBody));
     }
+}
+
+[Described(Name = "Leadership")]
+internal sealed record LeadershipBody([property: JsonIgnore(Condition = Never)] LeaderBody? Leader, long Term);
+
+[Described(Name = "Drained")]
+internal sealed record DrainedBody(string Node, bool Drained, [property: JsonIgnore(Condition = Never)] LeaderBody? Leader, long Term);
+
+[Described(Name = "Leader")]
+internal sealed record LeaderBody(string Id, [Described(IsUrl = true)] string Url)
+{
+    public static LeaderBody? Of(Member? leader) => leader is null ? null : new(leader.Id, Addresses.Show(leader.Url));
 }

@@ -1,5 +1,6 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Http.OpenApi;
+using RaftCluster.Node.Membership;
 using static RaftCluster.Node.Api.ProblemCode;
 using static RaftCluster.Node.Http.OpenApi.Parameter;
 using static RaftCluster.Node.Http.OpenApi.Schema;
@@ -9,13 +10,10 @@ namespace RaftCluster.Node.Http;
 /// <summary>Describes <c>/v1/members</c>.</summary>
 internal static class MemberSpec
 {
-    private static readonly Schema _url =
-        Text.Described("The base URL of its HTTP API: http://HOST:PORT, the host an IP address or a DNS name.");
-
-    private static readonly Schema _peer = Text.Described("Where it listens for the other nodes: HOST:PORT.");
-
-    private static readonly Schema _promote = WordsOf<Promotion>()
-        .Described("How it gets a vote: by itself when it has caught up, when role voter is asked for, or not at all (a read replica).");
+    private static readonly Schema _members = TypeSchema.Of(MembersJson.Default.MembersBody);
+    private static readonly Schema _url = TypeSchema.OfMember(MembersJson.Default.MemberBody, "url");
+    private static readonly Schema _peer = TypeSchema.OfMember(MembersJson.Default.MemberBody, "peer");
+    private static readonly Schema _promote = TypeSchema.OfMember(MembersJson.Default.MemberBody, "promote");
 
     private static readonly Parameter _id = InPath("id", Identifier, "A member's name.");
 
@@ -33,27 +31,6 @@ internal static class MemberSpec
         Optional("role", WordsOf<MemberRole>()),
         Optional("promote", _promote))
         .Closed().AtLeast(1));
-
-    private static readonly Schema _listedMember = Named("ListedMember", ObjectOf(
-        Required("id", Text),
-        Required("role", WordsOf<MemberRole>()),
-        Required("promote", _promote),
-        Required("url", _url),
-        Required("peer", _peer),
-        Optional("matchIndex", Long, "The last entry known to be on its disk."),
-        Optional("lag", Long, "How many entries it lacks."),
-        Optional("lastContactMs", Long, "Milliseconds since it last answered the leader; absent for never.")));
-
-    private static readonly Schema _members = Named("Members", ObjectOf(
-        Required("cluster", Text, "The cluster's name."),
-        Required("clusterId", Hex(16)),
-        Optional("id", Number, "clusterId as an unsigned number of 64 bits, which JavaScript rounds."),
-        Required("epoch", Int.AtLeast(1)),
-        Required("index", Long, "The entry by which these are the members; 0 while they are those the cluster began with."),
-        Required("term", Long, "That entry's term."),
-        Required("committed", Bool, "Whether that entry is committed."),
-        Required("members", ArrayOf(_listedMember)),
-        Required("stateVersion", Int, "Up to which version entries may be proposed: part of the same entry, and never lowered.")));
 
     public static EndpointSpec List() => new("listMembers", "The members, as the leader sees them.")
     {

@@ -1,11 +1,9 @@
-using System.Buffers;
 using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.Json;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Diagnosis;
 
 namespace RaftCluster.Node.Http;
@@ -25,19 +23,7 @@ internal static class NodeView
         call.SetHeaders(StatusCodes.Status200OK, api.Store.Applied.Revision);
         call.Response.ContentType = "application/json";
         call.Response.Headers.CacheControl = "no-store";
-        var body = new ArrayBufferWriter<byte>(2048);
-        using (var json = new Utf8JsonWriter(body))
-        {
-            json.WriteStartObject();
-            WriteProgram(json, api);
-            WriteMeasures(json, api);
-            WriteHistory(json, api);
-            Leaderless.TableCopies.WriteSummary(json, api);
-            WriteSettings(json, api.Options);
-            json.WriteEndObject();
-        }
-
-        return call.EndAsync(body.WrittenSpan);
+        return call.EndAsync(JsonSerializer.SerializeToUtf8Bytes(Read(api), AnswerJson.Default.NodeBody));
     }
 
     /// <summary>Answers <c>GET /v1/node/log</c>.</summary>
@@ -60,95 +46,29 @@ internal static class NodeView
         return call.EndAsync(Encoding.UTF8.GetBytes(string.Concat(call.Api.Diagnosis.Log.Read((int)lines))));
     }
 
-    private static void WriteProgram(Utf8JsonWriter json, HttpServices api)
+    private static NodeBody Read(HttpServices api)
     {
-        json.WriteString("node", api.Options.Node);
-        json.WriteString("version", Product.Version);
-        json.WriteNumber("protocol", ProtocolRange.Newest);
-        json.WriteString("runtime", RuntimeInformation.FrameworkDescription);
-        json.WriteString("system", RuntimeInformation.OSDescription);
-        json.WriteNumber("processors", Environment.ProcessorCount);
-        json.WriteString("startedAt", api.Diagnosis.StartedAt);
-        json.WriteString("now", api.Time.GetUtcNow());
-        json.WriteString("clockSource", NodeDiagnosis.ClockSource());
+        var (options, history) = (api.Options, KeptHistory.Of(api));
+        var peers = api.Consensus.Status.Members.Where(member => member.Member.Id != options.Node);
+        return new(
+            options.Node, Product.Version, ProtocolRange.Newest,
+            RuntimeInformation.FrameworkDescription, RuntimeInformation.OSDescription, Environment.ProcessorCount,
+            api.Diagnosis.StartedAt, api.Time.GetUtcNow(), NodeDiagnosis.ClockSource(),
+            Sync: LatencyBody.Of(api.Diagnosis.Syncs.Read()),
+            Peers: [.. peers.Select(peer => new PeerBody(peer.Member.Id, LatencyBody.Of(peer.RoundTrips?.Read())))],
+            History: new(history.Oldest, history.Newest, history.OldestAt),
+            Copies: ReadCopy(api),
+            Certificate: options.Security.Certificates?.Own is { } own ? new(own.Subject, own.NotBefore.ToUniversalTime(), own.NotAfter.ToUniversalTime()) : null,
+            ElectionTimeoutMs: LatencyBody.Milliseconds(options.ElectionTimeout),
+            HeartbeatIntervalMs: LatencyBody.Milliseconds(options.HeartbeatInterval),
+            MaxClockSkewMs: LatencyBody.Milliseconds(options.MaxClockSkew),
+            KeepHistoryMs: (long?)options.KeepHistory?.TotalMilliseconds,
+            KeepRevisions: options.KeepRevisions,
+            Options: options.StatedValues.ToDictionary(option => option.Name, option => ShownOptions.Show(option.Name, option.Value)));
     }
 
-    private static void WriteMeasures(Utf8JsonWriter json, HttpServices api)
-    {
-        json.WritePropertyName("sync");
-        Write(json, api.Diagnosis.Syncs.Read());
-        json.WriteStartArray("peers");
-        foreach (var member in api.Consensus.Status.Members.Where(member => member.Member.Id != api.Options.Node))
-        {
-            json.WriteStartObject();
-            json.WriteString("id", member.Member.Id);
-            json.WritePropertyName("roundTrip");
-            Write(json, member.RoundTrips?.Read());
-            json.WriteEndObject();
-        }
-
-        json.WriteEndArray();
-    }
-
-    /// <summary>Writes how long something took, or null when it never happened.</summary>
-    public static void Write(Utf8JsonWriter json, Latency? latency)
-    {
-        if (latency is null)
-        {
-            json.WriteNullValue();
-            return;
-        }
-
-        json.WriteStartObject();
-        json.WriteNumber("count", latency.Count);
-        json.WriteNumber("p50Ms", Milliseconds(latency.Median));
-        json.WriteNumber("p99Ms", Milliseconds(latency.High));
-        json.WriteNumber("maxMs", Milliseconds(latency.Longest));
-        json.WriteEndObject();
-    }
-
-    private static void WriteHistory(Utf8JsonWriter json, HttpServices api)
-    {
-        var history = KeptHistory.Of(api);
-        json.WriteStartObject("history");
-        json.WriteNumber("oldestRevision", history.Oldest);
-        json.WriteNumber("revision", history.Newest);
-        if (history.OldestAt is { } at)
-        {
-            json.WriteString("oldestAt", at);
-        }
-
-        json.WriteEndObject();
-    }
-
-    private static void WriteSettings(Utf8JsonWriter json, NodeOptions options)
-    {
-        if (options.Security.Certificates?.Own is { } certificate)
-        {
-            json.WriteStartObject("certificate");
-            json.WriteString("subject", certificate.Subject);
-            json.WriteString("notBefore", certificate.NotBefore.ToUniversalTime());
-            json.WriteString("notAfter", certificate.NotAfter.ToUniversalTime());
-            json.WriteEndObject();
-        }
-        else
-        {
-            json.WriteNull("certificate");
-        }
-
-        json.WriteNumber("electionTimeoutMs", Milliseconds(options.ElectionTimeout));
-        json.WriteNumber("heartbeatIntervalMs", Milliseconds(options.HeartbeatInterval));
-        json.WriteNumber("maxClockSkewMs", Milliseconds(options.MaxClockSkew));
-        ClusterView.WriteNumber(json, "keepHistoryMs", options.KeepHistory is { } age ? (long)age.TotalMilliseconds : null);
-        ClusterView.WriteNumber(json, "keepRevisions", options.KeepRevisions);
-        json.WriteStartObject("options");
-        foreach (var (name, value) in options.StatedValues)
-        {
-            json.WriteString(name, ShownOptions.Show(name, value));
-        }
-
-        json.WriteEndObject();
-    }
-
-    private static decimal Milliseconds(TimeSpan time) => Math.Round((decimal)time.TotalMilliseconds, 3);
+    private static OwnCopyBody? ReadCopy(HttpServices api) => api.Leaderless is not { Tables.Leaderless.Count: > 0, Waiting: var waiting } node ? null : new(
+        node.Incomplete,
+        api.Options.CompareEvery.TotalMilliseconds,
+        [.. node.Compared.Select(peer => new CopyPeerBody(peer.Node, waiting.GetValueOrDefault(peer.Node), Math.Round(peer.Age.TotalMilliseconds)))]);
 }

@@ -80,7 +80,8 @@ internal static class RangeSpec
 
     public static EndpointSpec GetInTable() => new("getTableRows", "Reads the rows of a range, in a table.")
     {
-        Description = "The table kv answers as /v1/kv does: its values are no JSON objects.",
+        Description =
+            "The table kv answers as /v1/kv does: its values are no JSON objects. A table without a leader sends no Raft-Next: read its pages as JSON.",
         Parameters =
         [
             CommonSpec.TableName,
@@ -90,7 +91,7 @@ internal static class RangeSpec
                 "A filter on a column, column:op:value, op being eq, ne, lt, le, gt or ge; may be stated again and again, "
                 + "and all must hold. The column decides what the value is: text for strings, JSON for others; null is null "
                 + "and text in double quotes is a string everywhere; where any type may stand, what is no JSON is text."),
-            .. _selection, CommonSpec.Revision, .. RequestHeaders.OfReads, RequestHeaders.R, RequestHeaders.Sloppy,
+            .. _selection, CommonSpec.Revision, .. RequestHeaders.OfReads, RequestHeaders.R, RequestHeaders.Sloppy, CommonSpec.N,
         ],
         Responses = [Page(_jsonRows, _jsonItem)],
         Problems = [TableAbsent],

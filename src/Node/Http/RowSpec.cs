@@ -94,9 +94,17 @@ internal static class RowSpec
                 Bool,
                 "Of a shared table, or of one without a leader: shows all versions of the "
                 + "row, the newest first, with the context of a write that replaces them."),
-            RequestHeaders.Site,
+            RequestHeaders.Site, CommonSpec.N,
         ],
-        Responses = [new(200, "The row.", Body.Json(AnyObject), ETag, WriteCount, Context, OpenVersions), CommonSpec.NotModified],
+        Responses =
+        [
+            new(
+                200,
+                "The row. With conflicts=true the object has context and versions instead, as an item of OpenConflicts has.",
+                Body.Json(AnyObject),
+                ETag, WriteCount, Context, OpenVersions),
+            CommonSpec.NotModified,
+        ],
         Problems = [TableAbsent, Absent],
     };
 
@@ -105,7 +113,7 @@ internal static class RowSpec
         Parameters =
         [
             CommonSpec.TableName, .. RequestHeaders.OfWrites, _tableTtl, _onLease, RequestHeaders.Site, RequestHeaders.W,
-            RequestHeaders.Sloppy,
+            RequestHeaders.Sloppy, CommonSpec.N,
         ],
         Body = Body.Json(AnyObject),
         Responses =
@@ -115,7 +123,7 @@ internal static class RowSpec
                 "The row, under the key that was made for it: the revision, or a UUID (version 7).",
                 Body.Json(_posted),
                 ETag, WriteCount, Location, Replayed, Copies, Context),
-            AcceptedOr(_posted),
+            AcceptedOr(_posted, Location),
         ],
         Problems = [TableAbsent, Conflict, DiskFull, QuotaExceeded],
     };
@@ -126,7 +134,7 @@ internal static class RowSpec
         Parameters =
         [
             CommonSpec.TableName, _key, .. RequestHeaders.Conditions, .. RequestHeaders.OfWrites, _tableTtl, _onLease, RequestHeaders.W,
-            RequestHeaders.Sloppy, RequestHeaders.Resolve, RequestHeaders.Site,
+            RequestHeaders.Sloppy, RequestHeaders.Resolve, RequestHeaders.Site, CommonSpec.N,
         ],
         Body = Body.Json(AnyObject),
         Responses =
@@ -152,7 +160,7 @@ internal static class RowSpec
         Parameters =
         [
             CommonSpec.TableName, _key, .. RequestHeaders.Conditions, .. RequestHeaders.OfWrites, RequestHeaders.W, RequestHeaders.Sloppy,
-            RequestHeaders.Resolve, RequestHeaders.Site,
+            RequestHeaders.Resolve, RequestHeaders.Site, CommonSpec.N,
         ],
         Responses =
         [
@@ -162,9 +170,9 @@ internal static class RowSpec
         Problems = [TableAbsent, Absent, TableConflict, DiskFull],
     };
 
-    private static Response AcceptedOr(Schema sloppy) => new(
+    private static Response AcceptedOr(Schema sloppy, params Header[] headers) => new(
         202,
         $"{CommonSpec.Accepted.Description} Or Raft-Sloppy: fewer copies have the write than were asked for.",
         Body.Json(OneOf(CommonSpec.Acceptance, sloppy)),
-        [.. CommonSpec.Accepted.Headers, ETag, WriteCount, Copies, Context]);
+        [.. CommonSpec.Accepted.Headers, ETag, WriteCount, Copies, Context, .. headers]);
 }

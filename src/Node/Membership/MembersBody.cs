@@ -1,40 +1,42 @@
 using System.Globalization;
 using System.Text.Json.Serialization;
+using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Membership;
 
 /// <summary>The members as <c>/v1/members</c> shows them.</summary>
-/// <param name="Cluster">The cluster's name.</param>
-/// <param name="ClusterId">Its id: 16 hexadecimal digits.</param>
-/// <param name="Epoch">The history's epoch.</param>
-/// <param name="Index">The index of the entry by which they are the members; 0 while they are those the cluster began with.</param>
-/// <param name="Term">That entry's term.</param>
-/// <param name="Committed">Whether that entry is committed.</param>
-/// <param name="Members">All members, by id.</param>
-/// <param name="StateVersion">Up to which version entries may be proposed: it is part of the same entry, and never lowered.</param>
+[Described(Name = "Members")]
 internal sealed record MembersBody(
-    string Cluster, string ClusterId, int Epoch, long Index, long Term, bool Committed, IReadOnlyList<MemberBody> Members, int StateVersion = 0)
+    [Described("The cluster's name.")] string Cluster,
+    [Described(HexDigits = 16)] string ClusterId,
+    [Described(Least = 1)] int Epoch,
+    [Described("The entry by which these are the members; 0 while they are those the cluster began with.")] long Index,
+    [Described("That entry's term.")] long Term,
+    [Described("Whether that entry is committed.")] bool Committed,
+    [Described("All members, by id.")] IReadOnlyList<MemberBody> Members,
+    [Described("Up to which version entries may be proposed: part of the same entry, and never lowered.")] int StateVersion = 0)
 {
     /// <summary>The configuration it shows.</summary>
     /// <exception cref="InvalidDataException">It shows none.</exception>
     public ConfigurationAt ToConfiguration() => new(Index, Term, new ClusterConfiguration(Members.Select(member => member.ToMember()), StateVersion));
 
-    /// <summary>The cluster's id as a number; null when it is none.</summary>
+    [Described("clusterId as an unsigned number of 64 bits, which JavaScript rounds.")]
     public ulong? Id => ulong.TryParse(ClusterId, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id) ? id : null;
 }
 
 /// <summary>A member as <c>/v1/members</c> shows it.</summary>
-/// <param name="Id">Its name.</param>
-/// <param name="Role"><c>voter</c> or <c>learner</c>.</param>
-/// <param name="Promote"><c>auto</c>, <c>manual</c> or <c>never</c>.</param>
-/// <param name="Url">The base URL of its HTTP API.</param>
-/// <param name="Peer">Where it listens for the other nodes.</param>
-/// <param name="MatchIndex">The last index known to be on its disk.</param>
-/// <param name="Lag">How many entries it lacks.</param>
-/// <param name="LastContactMs">Milliseconds since it last answered the leader; null for never.</param>
+[Described(Name = "ListedMember")]
 internal sealed record MemberBody(
-    string Id, string Role, string Promote, string Url, string Peer, long? MatchIndex = null, long? Lag = null, long? LastContactMs = null)
+    string Id,
+    [Described(Words = typeof(MemberRole))] string Role,
+    [Described("How it gets a vote: by itself when it has caught up, when role voter is asked for, or not at all (a read replica).", Words = typeof(Promotion))]
+    string Promote,
+    [Described("The base URL of its HTTP API: http://HOST:PORT, the host an IP address or a DNS name.")] string Url,
+    [Described("Where it listens for the other nodes: HOST:PORT.")] string Peer,
+    [Described("The last entry known to be on its disk.")] long? MatchIndex = null,
+    [Described("How many entries it lacks.")] long? Lag = null,
+    [Described("Milliseconds since it last answered the leader; absent for never.")] long? LastContactMs = null)
 {
     /// <summary>As the node that leads sees it.</summary>
     public static MemberBody Of(MemberStatus status, long lastIndex) => new(

@@ -18,6 +18,10 @@ internal static class ApiDocument
            select (verb.Name.ToUpperInvariant(), path.Name, verb.Value),
     ];
 
+    /// <summary>The schema of a line of the change feed.</summary>
+    public static JsonElement FeedLine => OperationOf("GET", "/v1/changes")
+        .GetProperty("responses").GetProperty("200").GetProperty("content").GetProperty("application/x-ndjson").GetProperty("schema");
+
     public static JsonElement Find(string reference) => reference.Split('/').Skip(1).Aggregate(Root, (at, name) => at.GetProperty(name));
 
     public static JsonElement Resolve(JsonElement element) => element.TryGetProperty("$ref", out var reference) ? Find(reference.GetString()!) : element;
@@ -31,7 +35,7 @@ internal static class ApiDocument
         .Single(operation => operation.Verb == verb && Regex.IsMatch(target.Split('?')[0], $"^{Regex.Replace(operation.Path, @"\{\w+\}", "[^/]+")}$")).Json;
 
     /// <summary>Lists where an answer departs from the description of its operation.</summary>
-    public static List<string> Departures(JsonElement operation, Answer answer)
+    public static List<string> Departures(JsonElement operation, Answer answer, List<JsonElement> met)
     {
         if (!operation.GetProperty("responses").TryGetProperty($"{answer.Status}", out var stated))
         {
@@ -39,7 +43,8 @@ internal static class ApiDocument
         }
 
         var response = Resolve(stated);
-        var found = answer.Headers.Keys.Where(name => name.StartsWith("Raft-", StringComparison.Ordinal) && !response.GetProperty("headers").TryGetProperty(name, out _))
+        var found = answer.Headers.Keys.Where(name => name is "ETag" or "Location" or "Retry-After" || name.StartsWith("Raft-", StringComparison.Ordinal))
+            .Where(name => !response.GetProperty("headers").TryGetProperty(name, out _))
             .Select(name => $"the header {name} is not described").ToList();
         if (answer.Bytes.Length == 0 || response.GetProperty("content").TryGetProperty("*/*", out _))
         {
@@ -54,7 +59,12 @@ internal static class ApiDocument
 
         if (type is "application/json" or "application/problem+json")
         {
-            found.AddRange(StrictSchema.Check(content.GetProperty("schema"), answer.Json, "answer"));
+            found.AddRange(StrictSchema.Check(content.GetProperty("schema"), answer.Json, "answer", met));
+        }
+
+        if (type == "application/x-ndjson")
+        {
+            found.AddRange(answer.Text.TrimEnd().Split('\n').SelectMany(line => StrictSchema.Check(content.GetProperty("schema"), JsonElement.Parse(line), "line", met)));
         }
 
         if (type == "application/problem+json" && !CodesOf(stated).Contains(answer.Code))

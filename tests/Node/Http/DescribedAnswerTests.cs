@@ -1,124 +1,58 @@
+using System.Reflection;
+using System.Runtime.InteropServices;
 using System.Text.Json;
+using RaftCluster.Node.Configuration;
+using RaftCluster.Tests.Node.Space;
 
 namespace RaftCluster.Tests.Node.Http;
 
-/// <summary>Handlers write their JSON by hand: real answers are held against the OpenAPI document.</summary>
+/// <summary>Most handlers write their JSON by hand: real answers are held against the OpenAPI document.</summary>
 public sealed class DescribedAnswerTests
 {
-    /// <summary>Status, verb, target and body, in an order in which each finds what it needs.</summary>
-    private const string Tour = """
-        201 POST /v1/leases {"ttl":"1h","owner":"me"}
-        201 PUT /v1/kv/a?lease=1 1
-        200 PUT /v1/leases/1
-        200 GET /v1/leases/1
-        201 PUT /v1/kv/%ff?idempotency-key=k 1
-        201 PUT /v1/kv/%ff?idempotency-key=k 1
-        422 PUT /v1/kv/b?idempotency-key=k 2
-        412 PUT /v1/kv/b?if-match=* 2
-        412 PUT /v1/kv/b?fence=l;1 2
-        200 GET /v1/kv/a
-        304 GET /v1/kv/a?if-none-match=*
-        404 GET /v1/kv/b
-        200 GET /v1/kv
-        200 GET /v1/kv?limit=1&keys=true
-        200 GET /v1/kv?count=true
-        400 GET /v1/kv?limit=0
-        200 DELETE /v1/kv/%ff
-        201 PUT /v1/tables/t {"columns":[{"name":"n","type":"number","nullable":true,"default":0}],"maxRows":2}
-        201 PUT /v1/tables/t/rows/r?ttl=1h {"n":1}
-        201 POST /v1/tables/t/rows?lease=1 {}
-        507 POST /v1/tables/t/rows {}
-        200 PATCH /v1/tables/t/rows/r {"n":2}
-        200 GET /v1/tables/t/rows/r
-        200 GET /v1/tables/t/rows
-        200 GET /v1/tables/t
-        200 GET /v1/tables/kv
-        200 POST /v1/txn {"if":[{"key":"a","exists":true}],"then":[{"op":"put","key":"c","value":"1","ttl":"1h"},{"op":"add","key":"c"},{"op":"get","key":"c"}]}
-        200 POST /v1/txn {"then":[{"op":"range","prefix":"c"},{"op":"append","key":"c","value":"x"},{"op":"delete","key":"c"},{"op":"deleteRange","prefix":"c"}]}
-        200 POST /v1/batch {"items":[{"op":"add","key":"d"},{"op":"patch","table":"t","key":"r","value":{}},{"op":"delete","key":"d"}]}
-        200 POST /v1/batch {"items":[{"op":"put","table":"none","key":"r","value":{}},{"then":[{"op":"put","key":"e","value":""}]}]}
-        200 GET /v1/changes?from=1
-        200 DELETE /v1/tables/t/rows/r
-        200 DELETE /v1/tables/t/rows?all=true
-        200 DELETE /v1/tables/t
-        200 DELETE /v1/leases/1
-        200 DELETE /v1/kv?all=true
-        200 PUT /v1/locks/l?owner=me&ttl=1h&guard=g
-        409 PUT /v1/locks/l?owner=you
-        200 GET /v1/locks/l
-        200 GET /v1/locks
-        200 DELETE /v1/locks/l?owner=me
-        201 PUT /v1/tokens/app {"role":"read","on":["kv/app/"]}
-        200 GET /v1/tokens/app
-        200 GET /v1/tokens
-        200 DELETE /v1/tokens/app
-        201 PUT /v1/tables/m {"leaderless":{"w":1},"conflicts":"merge","columns":[{"name":"n","type":"number","merge":"sum"}]}
-        201 PUT /v1/tables/c {"leaderless":{},"conflicts":"record"}
-        201 PUT /v1/tables/c/rows/r?w=1&ttl=1h {"n":1}
-        200 PUT /v1/tables/c/rows/r?w=1 {"n":2}
-        201 POST /v1/tables/c/rows?w=1 {}
-        200 GET /v1/tables/c/rows/r
-        200 GET /v1/tables/c/rows?r=1
-        200 GET /v1/conflicts?table=c
-        200 GET /v1/tables/c/copies
-        200 POST /v1/tables/c/copies
-        200 GET /v1/tables
-        201 PUT /v1/sites/eu {"own":true}
-        200 GET /v1/sites
-        409 GET /v1/sites/eu/changes?from=1
-        404 DELETE /v1/sites/us
-        200 GET /v1/snapshot
-        200 POST /v1/compact {"revision":5}
-        422 POST /v1/compact?idempotency-key=k {"revision":6}
-        410 GET /v1/kv?rev=1
-        202 PUT /v1/kv/a?durability=leader 1
-        200 GET /v1/members
-        400 POST /v1/members {}
-        400 PATCH /v1/members/n1 {}
-        400 DELETE /v1/members/a%20b
-        200 GET /v1/cluster
-        200 GET /v1/cluster/nodes
-        200 GET /v1/node
-        200 GET /v1/node/log
-        200 GET /livez
-        200 GET /readyz
-        200 GET /metrics
-        200 GET /ui
-        200 GET /ui/app.js
-        200 GET /openapi.json
-        200 GET /problems/held
-        409 POST /v1/cluster/leader {}
-        200 POST /v1/cluster/drain {}
-        200 POST /v1/cluster/undrain {}
-        200 POST /v1/cluster/failover {}
-        """;
+    /// <summary>Declared members that no answer here has.</summary>
+    private static readonly string[] _unmet =
+    [
+        // Only requests have it.
+        "Definition.leaderless.n",
+        // The line of an error, which FeedLimitsTests holds against the document.
+        "FeedNotice.event",
+    ];
+
+    private readonly List<string> _faults = [];
+    private readonly List<JsonElement> _met = [];
 
     [Fact]
-    public async Task Answers_of_every_operation_are_as_described()
+    public void Tour_has_every_operation() => Assert.Empty(
+        ApiDocument.Operations.Where(operation => operation.Verb != "HEAD").Select(operation => IdOf(operation.Json))
+            .Except(ApiTour.All.Select(step => IdOf(step.Operation))));
+
+    [Fact]
+    public async Task Answers_have_every_declared_member_and_no_other()
     {
-        await using var node = await TestNode.LeaderAsync(options => options with { Wait = TimeSpan.FromMinutes(1) });
-        var unasked = ApiDocument.Operations.Where(operation => operation.Verb != "HEAD").Select(operation => IdOf(operation.Json)).ToHashSet();
-        var faults = new List<string>();
-        foreach (var step in Tour.Split('\n', StringSplitOptions.TrimEntries).Select(line => line.Split(' ', 4)))
+        await using var node = await ApiTour.StartAsync();
+        foreach (var step in ApiTour.All)
         {
-            var (status, verb, target, body) = (step[0], step[1], step[2], step.ElementAtOrDefault(3));
-            var operation = ApiDocument.OperationOf(verb, target);
-            unasked.Remove(IdOf(operation));
-
-            var answer = await node.SendAsync(verb, target, body, body is null ? "Accept: application/json" : "Content-Type: application/json");
-
-            var found = status == $"{answer.Status}" ? ApiDocument.Departures(operation, answer) : [$"{answer.Status} {answer.Text}"];
-            if (body is not null && answer.Status < 300
-                && operation.GetProperty("requestBody").GetProperty("content").TryGetProperty("application/json", out var taken))
+            var answer = await CheckAsync(node, step);
+            if (step.Body is not null && answer.Status < 300
+                && step.Operation.GetProperty("requestBody").GetProperty("content").TryGetProperty("application/json", out var taken))
             {
-                found.AddRange(StrictSchema.Check(taken.GetProperty("schema"), JsonElement.Parse(body), "request"));
+                _faults.AddRange(StrictSchema.Check(taken.GetProperty("schema"), JsonElement.Parse(step.Body), $"{step.Verb} {step.Target}: request"));
             }
-
-            faults.AddRange(found.Select(fault => $"{verb} {target}: {fault}"));
         }
 
-        Assert.True(faults.Count == 0, string.Join('\n', faults));
-        Assert.Empty(unasked);
+        Check(new("200", "GET", "/v1/kv"), await node.GetAsync("/v1/kv?limit=1", "Accept: application/x-ndjson"));
+        Check(new("403", "GET", "/livez"), await node.GetAsync("/livez", "Sec-Fetch-Site: cross-site", $"traceparent: 00-{1:x32}-{1:x16}-01"));
+        var removed = (await node.GetAsync("/v1/tables/s/rows/r?conflicts=true")).Json.GetProperty("versions")[0];
+        _faults.AddRange(StrictSchema.Check(ApiDocument.Find("#/components/schemas/RowVersion"), removed, "version", _met));
+        await CheckOpenRequestsAsync();
+        await CheckTroubleAsync();
+
+        Assert.True(_faults.Count == 0, string.Join('\n', _faults));
+        var derived = typeof(DescribedAttribute).Assembly.GetTypes().Select(type => type.GetCustomAttribute<DescribedAttribute>()?.Name).ToHashSet();
+        var declared = ApiDocument.Operations.Where(operation => operation.Verb != "HEAD")
+            .SelectMany(operation => MembersIn(operation.Json.GetProperty("responses"), IdOf(operation.Json), derived));
+        var unmet = declared.ExceptBy(_met.Select(PlaceOf), member => PlaceOf(member.Schema)).Select(member => member.Name).Order(StringComparer.Ordinal).ToList();
+        Assert.True(unmet.SequenceEqual(_unmet), $"no answer has {string.Join(", ", unmet)}");
     }
 
     [Theory]
@@ -128,6 +62,77 @@ public sealed class DescribedAnswerTests
     [InlineData("Operation", """{"op":"ad"}""", "it.op may not be \"ad\"")]
     public void Json_that_departs_from_its_schema_is_reported(string schema, string json, string fault) =>
         Assert.Equal([fault], StrictSchema.Check(ApiDocument.Find($"#/components/schemas/{schema}"), JsonElement.Parse(json), "it"));
+
+    /// <summary>Checks a lock with a waiter, and the lines of a feed until the node stops.</summary>
+    private async Task CheckOpenRequestsAsync()
+    {
+        await using var node = await ApiTour.StartAsync();
+        await CheckAsync(node, new("200", "PUT", "/v1/locks/l?owner=me&ttl=1h"));
+        var waiter = node.SendAsync("PUT", "/v1/locks/l?owner=you&ttl=1h&wait=1h");
+        while ((await CheckAsync(node, new("200", "GET", "/v1/locks/l"))).Json.GetProperty("waiters").GetArrayLength() == 0)
+        {
+            Assert.False(waiter.IsCompleted);
+        }
+
+        await CheckAsync(node, new("200", "DELETE", "/v1/locks/l?owner=me"));
+        await waiter;
+
+        using var feed = await FeedReader.OpenAsync(node.Http, "", lines: true);
+        Task? stop = null;
+        while (await feed.NextAsync() is { } line)
+        {
+            _faults.AddRange(StrictSchema.Check(ApiDocument.FeedLine, line.Data, "feed", _met));
+            stop ??= node.StopGentlyAsync(TestContext.Current.CancellationToken);
+        }
+
+        await stop!;
+    }
+
+    /// <summary>Checks a node whose disk is full, and which finds itself at another member's address.</summary>
+    private async Task CheckTroubleAsync()
+    {
+        var members = TestNode.Members(2);
+        await using var node = await TestNode.StartAsync(
+            members[0], [members[0], members[1] with { Url = members[0].Url }], options => options with { DiskReserve = 1000 }, new TestVolume(1 << 20, free: 1));
+        node.Consensus.Lead();
+        await CheckAsync(node, new("507", "PUT", "/v1/kv/a", "1"));
+        await CheckAsync(node, new("200", "GET", "/v1/cluster/nodes"));
+    }
+
+    private async Task<Answer> CheckAsync(TestNode node, ApiTour.Step step)
+    {
+        var answer = await step.SendAsync(node);
+        Check(step, answer);
+        return answer;
+    }
+
+    private void Check(ApiTour.Step step, Answer answer)
+    {
+        var found = step.Status == $"{answer.Status}" ? ApiDocument.Departures(step.Operation, answer, _met) : [$"{answer.Status} {answer.Text}"];
+        _faults.AddRange(found.Select(fault => $"{step.Verb} {step.Target}: {fault}"));
+    }
+
+    /// <summary>The members below a part of the document. It enters no component that is in <paramref name="done"/>, and adds those that it enters.</summary>
+    private static IEnumerable<(string Name, JsonElement Schema)> MembersIn(JsonElement part, string name, HashSet<string?> done) => part.ValueKind switch
+    {
+        JsonValueKind.Array => part.EnumerateArray().SelectMany(item => MembersIn(item, name, done)),
+        JsonValueKind.Object => part.EnumerateObject().SelectMany(inner => inner.Name switch
+        {
+            "$ref" when inner.Value.GetString()!.Replace("#/components/schemas/", "", StringComparison.Ordinal) is var other && done.Add(other) =>
+                MembersIn(ApiDocument.Resolve(part), other, done),
+            "properties" => inner.Value.EnumerateObject()
+                .SelectMany(member => MembersIn(member.Value, $"{name}.{member.Name}", done).Append(($"{name}.{member.Name}", member.Value))),
+            _ => MembersIn(inner.Value, name, done),
+        }),
+        _ => [],
+    };
+
+    /// <summary>Its offset in the document, which tells equal schemas apart.</summary>
+    private static int PlaceOf(JsonElement schema)
+    {
+        Assert.True(JsonMarshal.GetRawUtf8Value(ApiDocument.Root).Overlaps(JsonMarshal.GetRawUtf8Value(schema), out var offset));
+        return offset;
+    }
 
     private static string IdOf(JsonElement operation) => operation.GetProperty("operationId").GetString()!;
 }

@@ -53,6 +53,7 @@ public sealed class EveryEndpointInputTests
         ["query table"] = ["", new string('t', 129)],
         ["query op"] = ["", "snapshot", "insert,x"],
         ["query verbose"] = ["maybe"],
+        ["query n"] = ["0", "x"],
         ["query conflicts"] = ["maybe"],
         ["query accept-loss"] = ["maybe"],
         ["header Last-Event-ID"] = ["x", "-1", "9223372036854775807"],

@@ -76,6 +76,7 @@ public sealed class FeedLimitsTests
             {
                 var error = (await feed.NextChangeAsync())!;
                 Assert.Equal("error", error.Name);
+                Assert.Empty(StrictSchema.Check(ApiDocument.FeedLine, error.Data, "line"));
                 Assert.Equal("compacted", error.Data.GetProperty("code").GetString());
                 Assert.Equal((410, 4), (error.Data.GetProperty("status").GetInt32(), error.Data.GetProperty("oldestRevision").GetInt64()));
                 Assert.Null(await feed.NextAsync());

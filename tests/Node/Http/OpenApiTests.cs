@@ -186,6 +186,23 @@ public sealed class OpenApiTests
         }
     }
 
+    [Theory]
+    [InlineData("Cluster", "epoch", true, """{"type":"integer","minimum":1}""")]
+    [InlineData("Cluster", "disk", false, """{"$ref":"#/components/schemas/Disk"}""")]
+    [InlineData("Cluster", "leader", true, """{"oneOf":[{"$ref":"#/components/schemas/Leader"},{"type":"null"}]}""")]
+    [InlineData("Cluster", "members", true, """{"type":"array","items":{"$ref":"#/components/schemas/Member"}}""")]
+    [InlineData("Member", "role", true, """{"type":"string","enum":["voter","learner"]}""")]
+    [InlineData("Member", "lag", true, """{"type":["integer","null"],"format":"int64"}""")]
+    [InlineData("ListedMember", "lag", false, """{"type":"integer","format":"int64","description":"How many entries it lacks."}""")]
+    [InlineData("Members", "id", false, """{"type":"number","description":"clusterId as an unsigned number of 64 bits, which JavaScript rounds."}""")]
+    public void Member_of_a_record_is_described_as_it_is_written(string name, string member, bool isRequired, string expected)
+    {
+        var schema = ApiDocument.Find($"#/components/schemas/{name}");
+
+        Assert.Equal(expected, JsonSerializer.Serialize(schema.GetProperty("properties").GetProperty(member)));
+        Assert.Equal(isRequired, schema.GetProperty("required").EnumerateArray().Any(required => required.ValueEquals(member)));
+    }
+
     private static void Collect(JsonElement element, List<string> references)
     {
         if (element.ValueKind == JsonValueKind.Object)

@@ -9,28 +9,30 @@ namespace RaftCluster.Tests.Node.Http;
 /// </summary>
 internal static class StrictSchema
 {
-    public static List<string> Check(JsonElement schema, JsonElement value, string place) => Check([schema], [], value, place);
+    /// <summary>Lists the faults, and adds the schema of each member that it meets to <paramref name="met"/>.</summary>
+    public static List<string> Check(JsonElement schema, JsonElement value, string place, List<JsonElement>? met = null) => Check([schema], [], value, place, met);
 
     /// <summary>Takes the open schemas apart into those that must all hold, and tries each choice.</summary>
-    private static List<string> Check(JsonElement[] open, JsonElement[] parts, JsonElement value, string place)
+    private static List<string> Check(JsonElement[] open, JsonElement[] parts, JsonElement value, string place, List<JsonElement>? met)
     {
         if (open is [var first, .. var rest])
         {
             var schema = ApiDocument.Resolve(first);
-            return Items(schema, "oneOf").Concat(Items(schema, "anyOf"))
-                .Select(choice => Check([choice, .. rest], parts, value, place)).MinBy(faults => faults.Count)
-                ?? Check([.. Items(schema, "allOf"), .. rest], [.. parts, schema], value, place);
+            JsonElement[] choices = [.. Items(schema, "oneOf"), .. Items(schema, "anyOf")];
+            return choices.Length > 0
+                ? Check([choices.MinBy(choice => Check([choice, .. rest], parts, value, place, met: null).Count), .. rest], parts, value, place, met)
+                : Check([.. Items(schema, "allOf"), .. rest], [.. parts, schema], value, place, met);
         }
 
         return !parts.All(part => Fits(part, value)) ? [$"{place} may not be {value.GetRawText()}"] : value.ValueKind switch
         {
-            JsonValueKind.Array => [.. value.EnumerateArray().SelectMany(item => Check(Members(parts, "items"), [], item, $"{place}[]"))],
-            JsonValueKind.Object => CheckMembers(parts, value, place),
+            JsonValueKind.Array => [.. value.EnumerateArray().SelectMany(item => Check(Members(parts, "items"), [], item, $"{place}[]", met))],
+            JsonValueKind.Object => CheckMembers(parts, value, place, met),
             _ => [],
         };
     }
 
-    private static List<string> CheckMembers(JsonElement[] parts, JsonElement value, string place)
+    private static List<string> CheckMembers(JsonElement[] parts, JsonElement value, string place, List<JsonElement>? met)
     {
         var found = parts.SelectMany(part => Items(part, "required")).Where(name => !value.TryGetProperty(name.GetString()!, out _))
             .Select(name => $"{place}.{name} is missing").ToList();
@@ -38,9 +40,10 @@ internal static class StrictSchema
         foreach (var member in value.EnumerateObject())
         {
             var schemas = properties.Length > 0 ? Members(properties, member.Name) : Members(parts, "additionalProperties");
+            met?.AddRange(schemas);
             found.AddRange(properties.Length > 0 && schemas.Length == 0
                 ? [$"{place}.{member.Name} is not described"]
-                : Check(schemas, [], member.Value, $"{place}.{member.Name}"));
+                : Check(schemas, [], member.Value, $"{place}.{member.Name}", met));
         }
 
         return found;

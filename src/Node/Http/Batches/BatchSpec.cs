@@ -49,10 +49,11 @@ internal static class BatchSpec
             "They share the cost of one request. Not atomic: that is /v1/txn. They are proposed together, in their order. "
             + $"At most {BatchWrite.MaximumItems:N0} items and {ByteSize.Show(RequestBody.Longest)}. 200 says only that each "
             + "item has its own end. A malformed batch is refused whole, and the answer names the place: items[3].key.",
-        // A fence refuses single items, not the batch.
+        // A fence or another home refuses single items, not the batch.
         Parameters =
         [
             .. RequestHeaders.OfNode, RequestHeaders.Durability, RequestHeaders.Forward, RequestHeaders.Fence with { Problems = [] },
+            RequestHeaders.Site with { Problems = [] },
         ],
         Body = Body.Json(_batch),
         Responses = [new(200, "The outcome of each item, in their order.", Body.Json(_batchResult))],

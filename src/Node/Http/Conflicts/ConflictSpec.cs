@@ -38,6 +38,7 @@ internal static class ConflictSpec
             InQuery("table", Text, "The table.") with { IsRequired = true },
             InQuery("start", Text, "The key from which to begin."),
             InQuery("limit", Int.Between(1, ConflictList.MostRows), "The most rows."),
+            .. RequestHeaders.OfNode,
         ],
         Responses = [new(200, "The rows.", Body.Json(_openConflicts))],
         Problems = [TableAbsent, NotCaughtUp],

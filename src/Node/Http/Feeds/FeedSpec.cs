@@ -36,6 +36,12 @@ internal static class FeedSpec
         Required("events", ArrayOf(_changeEvent)),
         Required("next", Long, "Where the next batch begins.")));
 
+    private static readonly Schema _notice = Named("FeedNotice", OneOf(
+        ObjectOf(Required("event", Exactly("progress")), Required("revision", Long)),
+        ObjectOf(Required("event", Exactly("closed")), Required("reason", Text), Required("detail", Text), Required("next", Long)),
+        AllOf(ObjectOf(Required("event", Exactly("error"))), ProblemSpec.Details))
+        .Described("An event of a feed that is no transaction."));
+
     public static EndpointSpec Follow() => new("followChanges", "Follows what each transaction did to which row.")
     {
         Parameters =
@@ -72,8 +78,8 @@ internal static class FeedSpec
                 + "its id (and, from epoch 2 on, with a mark of the history behind it); progress, at least every 10 s, "
                 + "with the revision that the feed has come to; closed, when the reader does not keep up or the node "
                 + "stops, with next, the revision to go on from; error, with a problem, when what comes next was "
-                + "compacted. Lines: the data alone; that of progress and closed names itself in a member event.",
-                Body.Of(Text, "text/event-stream").OrLinesOf(_changeEvent).Or(Body.Json(_changeBatch))),
+                + "compacted. Lines: the data alone; that of progress, closed and error names itself in a member event.",
+                Body.Of(Text, "text/event-stream").OrLinesOf(OneOf(_changeEvent, _notice)).Or(Body.Json(_changeBatch))),
             new(
                 204,
                 "Nothing came within the wait (application/json only).",

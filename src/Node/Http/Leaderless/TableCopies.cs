@@ -1,6 +1,6 @@
 using System.Globalization;
-using System.Text.Json;
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Configuration;
 
 namespace RaftCluster.Node.Http.Leaderless;
 
@@ -15,54 +15,10 @@ internal static class TableCopies
     {
         var (table, waiting, copies) = listed;
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
-        return call.EndJsonAsync(json =>
-        {
-            json.WriteString("table", table);
-            json.WriteStartArray("copies");
-            foreach (var (node, state) in copies)
-            {
-                json.WriteStartObject();
-                json.WriteString("node", node);
-                json.WriteBoolean("answers", state is not null);
-                if (state is not null)
-                {
-                    json.WriteNumber("rows", state.Rows);
-                    json.WriteNumber("deleted", state.Deleted);
-                    json.WriteBoolean("complete", state.IsComplete);
-                    json.WriteString("hash", state.Hash.ToString("x16", CultureInfo.InvariantCulture));
-                }
-
-                json.WriteNumber("waiting", waiting.GetValueOrDefault(node));
-                json.WriteEndObject();
-            }
-
-            json.WriteEndArray();
-        });
-    }
-
-    /// <summary>Writes the member <c>copies</c> of a node's report, if there is a table without a leader.</summary>
-    public static void WriteSummary(Utf8JsonWriter json, HttpServices api)
-    {
-        if (api.Leaderless is not { Tables.Leaderless.Count: > 0, Waiting: var waiting } node)
-        {
-            return;
-        }
-
-        json.WriteStartObject("copies");
-        json.WriteNumber("incomplete", node.Incomplete);
-        json.WriteNumber("compareEveryMs", api.Options.CompareEvery.TotalMilliseconds);
-        json.WriteStartArray("peers");
-        foreach (var (peer, age) in node.Compared)
-        {
-            json.WriteStartObject();
-            json.WriteString("node", peer);
-            json.WriteNumber("hints", waiting.GetValueOrDefault(peer));
-            json.WriteNumber("comparedAgoMs", Math.Round(age.TotalMilliseconds));
-            json.WriteEndObject();
-        }
-
-        json.WriteEndArray();
-        json.WriteEndObject();
+        var items = Array.ConvertAll(copies, copy => new CopyBody(
+            copy.Node, Answers: copy.State is not null, copy.State?.Rows, copy.State?.Deleted, copy.State?.IsComplete,
+            copy.State?.Hash.ToString("x16", CultureInfo.InvariantCulture), waiting.GetValueOrDefault(copy.Node)));
+        return AnswerJson.EndAsync(call, new(table, items), AnswerJson.Default.CopiesBody);
     }
 
     /// <summary>Compares now.</summary>
@@ -74,25 +30,32 @@ internal static class TableCopies
     {
         var (table, results) = compared;
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
-        return call.EndJsonAsync(json =>
-        {
-            json.WriteString("table", table);
-            json.WriteString("node", call.Api.Options.Node);
-            json.WriteStartArray("compared");
-            foreach (var (node, result) in results)
-            {
-                json.WriteStartObject();
-                json.WriteString("node", node);
-                json.WriteBoolean("whole", result is { IsWhole: true, IsOneWay: false });
-                json.WriteNumber("rows", result.Rows);
-                json.WriteNumber("fetched", result.Fetched);
-                json.WriteNumber("sent", result.Sent);
-                json.WriteEndObject();
-            }
-
-            json.WriteEndArray();
-        });
+        var items = Array.ConvertAll(results, other => new ComparisonBody(
+            other.Node, Whole: other.Result is { IsWhole: true, IsOneWay: false }, other.Result.Rows, other.Result.Fetched, other.Result.Sent));
+        return AnswerJson.EndAsync(call, new(table, call.Api.Options.Node, items), AnswerJson.Default.ComparedBody);
     }
 
     private static Problem? ReadTable(Call call, out string table) => TablePath.Read(call, out table) ?? call.Query.RefuseRest();
 }
+
+[Described(Name = "TableCopies")]
+internal sealed record CopiesBody(string Table, CopyBody[] Copies);
+
+internal sealed record CopyBody(
+    string Node,
+    [Described("Whether the node answered.")] bool Answers,
+    long? Rows,
+    [Described("Rows that it remembers as removed.")] long? Deleted,
+    [Described("Whether it has all that it ever acknowledged. Otherwise it answers no reads until the other copies have filled it.")] bool? Complete,
+    [Described("Equal copies have the same hash.")] string? Hash,
+    [Described("Rows that the node which answers keeps for it.")] long Waiting);
+
+[Described(Name = "ComparedCopies")]
+internal sealed record ComparedBody(string Table, string Node, ComparisonBody[] Compared);
+
+internal sealed record ComparisonBody(
+    string Node,
+    [Described("Whether the comparison came to its end.")] bool Whole,
+    long Rows,
+    [Described("Rows that the node which answers lacked, or had older.")] long Fetched,
+    [Described("Rows that the other lacked, or had older.")] long Sent);

@@ -15,7 +15,6 @@ internal static class LeaseSpec
 
     private static readonly Schema _lease = Named("Lease", ObjectOf(
         Required("id", Long),
-        CommonSpec.AsText("id"),
         Required("ttl", Period),
         Required("revision", Long)));
 

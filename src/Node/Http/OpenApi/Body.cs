@@ -1,3 +1,5 @@
+using System.Text.Json.Serialization.Metadata;
+
 namespace RaftCluster.Node.Http.OpenApi;
 
 /// <summary>The body of a request or an answer.</summary>
@@ -10,6 +12,8 @@ internal sealed record Body(Map Content)
     public string? Description { get; init; }
 
     public static Body Json(Schema schema) => Of(schema, "application/json");
+
+    public static Body Json(JsonTypeInfo answer) => Json(TypeSchema.Of(answer));
 
     public static Body Of(Schema schema, params string[] mediaTypes) => new(Map.Of(mediaTypes, type => type, _ => new Map { ["schema"] = schema }));
 

@@ -26,6 +26,12 @@ internal static class CommonSpec
         "Read as of this revision. One that has not happened is 400 (linearizable) or waited for; one that was compacted is 410.")
         .Causing(Compacted).SharedAs("Revision");
 
+    public static readonly Parameter N = InQuery(
+        "n",
+        OneOf(Int.AtLeast(1), Words("all")),
+        "Of a table without a leader: how many copies the client counts on. Any other number than that of the voters is refused.")
+        .SharedAs("N");
+
     public static readonly Field Key64 = Optional(
         "key64", Base64, "The key as base64 when it is no UTF-8: only kv has such rows. key has U+FFFD for what is no text then.");
 
@@ -33,13 +39,10 @@ internal static class CommonSpec
 
     public static readonly Field Expires = Optional("expires", Timestamp, "Of a table without a leader: the end of the ttl.");
 
-    public static readonly Schema Leader = Named("Leader", ObjectOf(Required("id", Text), Required("url", Url)));
-
     public static readonly Schema Written = Named("Written", ObjectOf(
         Required("revision", Long),
         Required("version", Long),
         Optional("lease", Long, "The lease the row is on, when the request asked for one."),
-        AsText("lease"),
         Created,
         Expires));
 

@@ -5,16 +5,20 @@ namespace RaftCluster.Node.Http.OpenApi;
 /// <summary>Generates the OpenAPI document. The build runs this too, so a description that does not fit its route fails the build.</summary>
 internal static class OpenApiDocument
 {
-    private const string Introduction =
+    private static readonly string _introduction =
         "A replicated row store. Any node takes any request: a follower forwards a write to the leader, and answers a read itself "
         + "once its own copy is fresh enough.\n\n"
         + "Every request header that begins with Raft-, and If-Match, If-None-Match and Idempotency-Key, may also be a query parameter: "
         + "the name in lower case, without Raft-. Stated in both ways, a value that is not known, a parameter that the resource does "
         + "not have, or a Raft- header that nobody knows: each is 400 and names the field. In query parameters + is a space.\n\n"
+        + "Any request may carry traceparent and tracestate (W3C Trace Context). Traces and the audit log record User-Agent. "
+        + "A body with a Content-Encoding other than identity is 415. Where no token is needed, Host, X-Forwarded-Host, Origin and the "
+        + "Sec-Fetch- headers decide whether a request comes from a foreign web page, which is 403. Raft-Forwarded-By and Raft-Caller "
+        + "are for nodes alone.\n\n"
         + "An answer that the leader gave for another node carries the leader's headers, but Raft-Node and Raft-Role are of the node "
         + "that the client talks to.\n\n"
         + "A request that is no HTTP (a malformed request line or header, NUL in the path) is answered 400, 414 or 431 by the server "
-        + "underneath, without a body.";
+        + $"underneath, without a body. An address of more than {Dispatcher.LongestAddress:N0} bytes is 414 too.";
 
     /// <summary>The document of these routes, as JSON.</summary>
     public static byte[] Generate(IEnumerable<Route> routes)
@@ -27,7 +31,7 @@ internal static class OpenApiDocument
             {
                 ["title"] = "RaftCluster",
                 ["version"] = "1",
-                ["description"] = Introduction,
+                ["description"] = _introduction,
                 ["license"] = new Map { ["name"] = "MIT", ["identifier"] = "MIT" },
             },
             ["servers"] = new Map[] { new() { ["url"] = "/" } },
@@ -103,12 +107,12 @@ internal static class OpenApiDocument
     {
         HashSet<ProblemCode> problems =
         [
-            ProblemCode.Malformed, ProblemCode.MethodNotAllowed, ProblemCode.Internal,
+            ProblemCode.Malformed, ProblemCode.ForeignOrigin, ProblemCode.MethodNotAllowed, ProblemCode.Internal,
             .. spec.Problems, .. spec.Parameters.SelectMany(parameter => parameter.Problems),
         ];
         if (right != Right.None)
         {
-            problems.UnionWith([ProblemCode.Unauthenticated, ProblemCode.Forbidden, ProblemCode.ForeignOrigin]);
+            problems.UnionWith([ProblemCode.Unauthenticated, ProblemCode.Forbidden]);
         }
 
         if (spec.Body is not null)

@@ -105,7 +105,7 @@ internal static class RequestHeaders
     public static readonly Parameter Resolve = Term(
         HeaderNames.Resolve,
         Text,
-        "Of a table without a leader that keeps conflicting versions: the context of a "
+        "Of a shared table, or of one without a leader, that keeps conflicting versions: the context of a "
         + "read. The write replaces the versions which that read showed, and nothing else.",
         ConflictOpen, TooManyVersions);
 

@@ -12,7 +12,8 @@ internal sealed class Schema
 
     public static Schema Any { get; } = new([]);
 
-    public static Schema AnyObject { get; } = Any.With("type", "object");
+    /// <summary>An object with any members. It says so, or a generated TypeScript client would allow none.</summary>
+    public static Schema AnyObject { get; } = MapOf(Any);
 
     public static Schema Bool { get; } = Any.With("type", "boolean");
 
@@ -56,12 +57,13 @@ internal sealed class Schema
 
     /// <summary>All values of an enum, as <paramref name="word"/> writes them; in kebab case without it.</summary>
     public static Schema WordsOf<T>(Func<T, string>? word = null)
-        where T : struct, Enum =>
-        Words(Enum.GetValues<T>().Select(word ?? (value => JsonNamingPolicy.KebabCaseLower.ConvertName(value.ToString()))));
+        where T : struct, Enum => word is null ? WordsOf(typeof(T)) : Words(Enum.GetValues<T>().Select(word));
+
+    public static Schema WordsOf(Type words) => Words(Enum.GetNames(words).Select(JsonNamingPolicy.KebabCaseLower.ConvertName));
 
     public static Schema ArrayOf(Schema item) => Any.With("type", "array").With("items", item);
 
-    public static Schema MapOf(Schema value) => AnyObject.With("additionalProperties", value);
+    public static Schema MapOf(Schema value) => Any.With("type", "object").With("additionalProperties", value);
 
     public static Schema OneOf(params Schema[] choices) => Any.With("oneOf", choices);
 
@@ -69,7 +71,7 @@ internal sealed class Schema
 
     public static Schema AllOf(params Schema[] parts) => Any.With("allOf", parts);
 
-    public static Schema ObjectOf(params Field[] fields) => AnyObject
+    public static Schema ObjectOf(params Field[] fields) => Any.With("type", "object")
         .With("properties", Map.Of(fields, field => field.Name, field => field.Schema))
         .With("required", fields.Any(field => field.IsRequired) ? fields.Where(field => field.IsRequired).Select(field => field.Name) : null);
 

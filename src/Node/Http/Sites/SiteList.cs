@@ -1,8 +1,9 @@
-using System.Text.Json;
+using System.Text.Json.Serialization;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Sites;
+using static System.Text.Json.Serialization.JsonIgnoreCondition;
 
 namespace RaftCluster.Node.Http.Sites;
 
@@ -18,55 +19,51 @@ internal static class SiteList
     {
         var (revision, own, sites, unlinked, open, lost) = listed;
         call.SetHeaders(StatusCodes.Status200OK, revision);
-        return call.EndJsonAsync(json =>
-        {
-            json.WriteString("name", own?.Name);
-            json.WriteString("lineage", own is null ? null : SiteIds.Text(own.Lineage));
-            json.WriteString("version", Product.Version);
-            json.WriteNumber("conflicts", open);
-            json.WriteNumber("lost", lost);
-            json.WriteNumber("backlogLimitMs", (long)call.Api.Options.SiteBacklog.TotalMilliseconds);
-            Write(json, "unlinked", unlinked);
-            json.WriteStartArray("items");
-            sites.ForEach(site => Write(json, site, call.Api.Time));
-            json.WriteEndArray();
-        });
+        var body = new SitesBody(
+            own?.Name, own is null ? null : SiteIds.Text(own.Lineage), Product.Version, open, lost,
+            (long)call.Api.Options.SiteBacklog.TotalMilliseconds, unlinked, [.. sites.Select(site => Show(site, call.Api.Time))]);
+        return AnswerJson.EndAsync(call, body, AnswerJson.Default.SitesBody);
     }
 
-    private static void Write(Utf8JsonWriter json, SiteStatus site, TimeProvider time)
+    private static SiteBody Show(SiteStatus site, TimeProvider time)
     {
         var (row, link, backlog, tables) = site;
-        json.WriteStartObject();
-        json.WriteString("name", row.Name);
-        Write(json, "urls", row.Urls.Select(static url => Addresses.Show(url)));
-        Write(json, "tables", tables);
-        json.WriteString("id", row.Id == 0 ? null : SiteIds.Text(row.Id));
-        json.WriteString("lineage", row.Id == 0 ? null : SiteIds.Text(row.Lineage));
-        if (link is { Heard: { } heard, ClockOffset: { } offset })
-        {
-            json.WriteNumber("heardMsAgo", (long)time.GetElapsedTime(heard).TotalMilliseconds);
-            json.WriteNumber("clockOffsetMs", (long)offset.TotalMilliseconds);
-            json.WriteString("version", link.Version);
-        }
-
-        json.WriteNumber("behind", link.Behind);
-        json.WriteNumber("lagMs", (long)link.Lag(time).TotalMilliseconds);
-        json.WriteNumber("backlog", backlog.Revisions);
-        json.WriteNumber("backlogMs", (long)backlog.Age.TotalMilliseconds);
-        json.WriteString("copying", link.Copying);
-        json.WriteString("waits", link.Fault?.Message);
-        json.WriteString("reason", link.Fault is null ? null : LinkFault.NameOf(link.Fault.Reason));
-        json.WriteEndObject();
-    }
-
-    private static void Write(Utf8JsonWriter json, string name, IEnumerable<string> texts)
-    {
-        json.WriteStartArray(name);
-        foreach (var text in texts)
-        {
-            json.WriteStringValue(text);
-        }
-
-        json.WriteEndArray();
+        return new(
+            row.Name, [.. row.Urls.Select(static url => Addresses.Show(url))], tables,
+            Id: row.Id == 0 ? null : SiteIds.Text(row.Id),
+            Lineage: row.Id == 0 ? null : SiteIds.Text(row.Lineage),
+            HeardMsAgo: link.Heard is { } heard ? (long)time.GetElapsedTime(heard).TotalMilliseconds : null,
+            ClockOffsetMs: (long?)link.ClockOffset?.TotalMilliseconds,
+            link.Version, link.Behind, (long)link.Lag(time).TotalMilliseconds, backlog.Revisions, (long)backlog.Age.TotalMilliseconds, link.Copying,
+            Waits: link.Fault?.Message,
+            Reason: link.Fault is null ? null : LinkFault.NameOf(link.Fault.Reason));
     }
 }
+
+[Described(Name = "Sites")]
+internal sealed record SitesBody(
+    [Described("This cluster's name among them; null before it has one.")][property: JsonIgnore(Condition = Never)] string? Name,
+    [Described("The first id of this site, which a restore keeps.")][property: JsonIgnore(Condition = Never)] string? Lineage,
+    [Described("The version of the leader's program.")] string Version,
+    [Described("Rows of shared tables that have several versions.")] long Conflicts,
+    [Described("Versions that lost, and are kept to be read.")] long Lost,
+    [Described("For how long history is kept for a site that is away.")] long BacklogLimitMs,
+    [Described("Sites that tables are shared with, and that are not linked.")] IReadOnlyList<string> Unlinked,
+    SiteBody[] Items);
+
+internal sealed record SiteBody(
+    string Name,
+    IReadOnlyList<string> Urls,
+    [Described("The tables that are shared with it.")] IReadOnlyList<string> Tables,
+    [Described("The id of that cluster; null until it was heard.")][property: JsonIgnore(Condition = Never)] string? Id,
+    [Described("Its first id; null until it was heard.")][property: JsonIgnore(Condition = Never)] string? Lineage,
+    [Described("When it was last heard; absent before that.")] long? HeardMsAgo,
+    [Described("How far its clock is ahead; absent until it was heard.")] long? ClockOffsetMs,
+    [Described("The version of its program; absent until it was heard.")] string? Version,
+    [Described("How many of its revisions are not here yet.")] long Behind,
+    [Described("For how long something of it has been missing here.")] long LagMs,
+    [Described("How many revisions of this cluster it has not confirmed.")] long Backlog,
+    [Described("The age of the oldest of them.")] long BacklogMs,
+    [Described("The table that is being copied from it.")][property: JsonIgnore(Condition = Never)] string? Copying,
+    [Described("Why nothing comes; null while it does.")][property: JsonIgnore(Condition = Never)] string? Waits,
+    [Described("The same in a word.", Words = typeof(LinkReason))][property: JsonIgnore(Condition = Never)] string? Reason);

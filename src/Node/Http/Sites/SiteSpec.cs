@@ -1,5 +1,4 @@
 using RaftCluster.Node.Http.OpenApi;
-using RaftCluster.Node.Sites;
 using static RaftCluster.Node.Api.ProblemCode;
 using static RaftCluster.Node.Http.OpenApi.Parameter;
 using static RaftCluster.Node.Http.OpenApi.ResponseHeaders;
@@ -12,31 +11,6 @@ internal static class SiteSpec
 {
     private static readonly Parameter _name = InPath("name", Identifier, "The name of the other cluster.");
 
-    private static readonly Schema _sites = Named("Sites", ObjectOf(
-        Required("name", Text.OrNull(), "This cluster's name among them; null before it has one."),
-        Required("conflicts", Long, "Rows of shared tables that have several versions."),
-        Required("lost", Long, "Versions that lost, and are kept to be read."),
-        Required("items", ArrayOf(ObjectOf(
-            Required("name", Text),
-            Required("urls", ArrayOf(Text)),
-            Required("id", Text.OrNull(), "The id of that cluster; null until it was heard."),
-            Optional("heardMsAgo", Long, "When it was last heard; absent before that."),
-            Required("behind", Long, "How many of its revisions are not here yet."),
-            Required("lagMs", Long, "For how long something of it has been missing here."),
-            Required("waits", Text.OrNull(), "Why nothing comes; null while it does."),
-            Required("reason", WordsOf<LinkReason>(LinkFault.NameOf).OrNull(), "The same in a word."),
-            Optional("tables", ArrayOf(Text), "The tables that are shared with it."),
-            Optional("lineage", Text.OrNull(), "Its first id; null until it was heard."),
-            Optional("version", Text, "The version of its program; absent until it was heard."),
-            Optional("clockOffsetMs", Long, "How far its clock is ahead; absent until it was heard."),
-            Optional("backlog", Long, "How many revisions of this cluster it has not confirmed."),
-            Optional("backlogMs", Long, "The age of the oldest of them."),
-            Optional("copying", Text.OrNull(), "The table that is being copied from it.")))),
-        Optional("lineage", Text.OrNull(), "The first id of this site, which a restore keeps."),
-        Optional("version", Text, "The version of the leader's program."),
-        Optional("backlogLimitMs", Long, "For how long history is kept for a site that is away."),
-        Optional("unlinked", ArrayOf(Text), "Sites that tables are shared with, and that are not linked.")));
-
     private static readonly Schema _newSite = Named("NewSite", OneOf(
         ObjectOf(Required("urls", ArrayOf(Url).Between(1, SitePut.MostUrls), "The HTTP APIs of its nodes.")).Closed(),
         ObjectOf(Required("own", Exactly(true), "This cluster is called so.")).Closed()));
@@ -44,8 +18,8 @@ internal static class SiteSpec
     public static EndpointSpec List() => new("listSites", "The clusters that share tables with this one, and how far each has been heard.")
     {
         HeadId = "headListSites",
-        Parameters = [RequestHeaders.Wait, RequestHeaders.Forward],
-        Responses = [new(200, "The sites, by name.", Body.Json(_sites))],
+        Parameters = [RequestHeaders.Wait, RequestHeaders.Forward, RequestHeaders.Session],
+        Responses = [new(200, "The sites, by name.", Body.Json(AnswerJson.Default.SitesBody))],
     };
 
     public static EndpointSpec Put() => new("putSite", "Says where another cluster is, or what this one is called among them.")
@@ -56,6 +30,7 @@ internal static class SiteSpec
         [
             new(201, "The name is new.", Body.Json(CommonSpec.Written), ETag, WriteCount, Replayed),
             new(200, "It is as the request says.", Body.Json(CommonSpec.Written), ETag, WriteCount, Replayed),
+            CommonSpec.Accepted,
         ],
         Problems = [Conflict, NotSupported, DiskFull],
     };
@@ -64,7 +39,7 @@ internal static class SiteSpec
     {
         Description = "The tables stay as they are.",
         Parameters = [_name, .. RequestHeaders.OfWrites],
-        Responses = [new(200, "It is forgotten.", Body.Json(CommonSpec.DeletedRow), Replayed)],
+        Responses = [new(200, "It is forgotten.", Body.Json(CommonSpec.DeletedRow), Replayed), CommonSpec.Accepted],
         Problems = [Absent, NotSupported, DiskFull],
     };
 
@@ -81,7 +56,7 @@ internal static class SiteSpec
             InQuery("after", Text, "With copy: the place at which the page before ended, in base64."),
             InQuery("id", Text, "The id of the site that asks: 16 hexadecimal digits."),
             InQuery("lineage", Text, "Its first id, which a restore keeps."),
-            RequestHeaders.Wait,
+            RequestHeaders.Wait, RequestHeaders.Session,
         ],
         Responses = [new(200, "Transactions, or a page of a table.", Body.Of(Binary, "application/vnd.raftcluster.site-changes"))],
         Problems = [TableAbsent, Conflict, NotCaughtUp],

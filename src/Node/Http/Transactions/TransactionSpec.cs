@@ -100,10 +100,10 @@ internal static class TransactionSpec
     {
         Description =
             $"At most {ByteSize.Show(RequestBody.Longest)}. A refusal names the place: then[3].key. To write, a token needs the role write.",
-        Parameters = RequestHeaders.OfWrites,
+        Parameters = [.. RequestHeaders.OfWrites, RequestHeaders.Site, RequestHeaders.Fallback],
         Body = Body.Json(Request),
         Responses = [new(200, "The result.", Body.Json(_transacted), Replayed), CommonSpec.Accepted],
-        Problems = [Absent, TableAbsent, LeaseAbsent, Conflict, ConflictOpen, LeaseFull, NotHome, NotSupported, DiskFull, QuotaExceeded],
+        Problems = [Absent, TableAbsent, LeaseAbsent, Conflict, ConflictOpen, LeaseFull, NotCaughtUp, NotSupported, DiskFull, QuotaExceeded],
     };
 
     private static string MembersOf(OperationForm form) => form.Name switch

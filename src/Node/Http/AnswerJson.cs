@@ -1,0 +1,27 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+using RaftCluster.Node.Http.Leaderless;
+using RaftCluster.Node.Http.Sites;
+using RaftCluster.Node.Tables;
+
+namespace RaftCluster.Node.Http;
+
+/// <summary>The answers that are records: the serialiser writes them, and the OpenAPI document takes their schemas from them.</summary>
+[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
+[JsonSerializable(typeof(ClusterBody))]
+[JsonSerializable(typeof(LeadershipBody))]
+[JsonSerializable(typeof(DrainedBody))]
+[JsonSerializable(typeof(NodeBody))]
+[JsonSerializable(typeof(SitesBody))]
+[JsonSerializable(typeof(CopiesBody))]
+[JsonSerializable(typeof(ComparedBody))]
+internal sealed partial class AnswerJson : JsonSerializerContext
+{
+    /// <summary>Ends an answer with a record, whose texts are escaped as those of rows are.</summary>
+    public static ValueTask EndAsync<T>(Call call, T body, JsonTypeInfo<T> type)
+    {
+        call.Response.ContentType = "application/json";
+        return call.EndAsync(JsonText.Write(json => JsonSerializer.Serialize(json, body, type)));
+    }
+}

@@ -1,0 +1,94 @@
+using System.Text.Json.Serialization;
+using RaftCluster.Node.Backups;
+using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Consensus;
+using static System.Text.Json.Serialization.JsonIgnoreCondition;
+
+namespace RaftCluster.Node.Http;
+
+[Described("One node's view of the cluster.", Name = "Cluster")]
+internal sealed record ClusterBody(
+    [Described(HexDigits = 16)] string Id,
+    string Name,
+    [Described(Least = 1)] int Epoch,
+    string Node,
+    [Described(Words = typeof(Role))] string Role,
+    [property: JsonIgnore(Condition = Never)] LeaderBody? Leader,
+    long Term,
+    [Described("The first entry in this node's log; earlier entries are in its rows alone.")] long FirstIndex,
+    long LastIndex,
+    long CommitIndex,
+    long AppliedIndex,
+    long Revision,
+    [Described("The oldest revision that this node can read.")] long OldestRevision,
+    [Described(HexDigits = 32)] string StateHash,
+    [Described("The version of the product that this node runs.")] string Version,
+    [Described("When its process started.")] DateTimeOffset Started,
+    [Described("Its process id, on its own machine.")] int Pid,
+    [Described("Up to which version entries are proposed in the cluster: all members can apply them.")] int StateVersion,
+    [Described("Up to which version this node can apply entries.")] int OwnStateVersion,
+    [Described("Says whether this node stands for election by itself.", Words = typeof(FailoverMode))] string Failover,
+    [Described("Whether this node leaves leading to the others, for maintenance.")] bool Drained,
+    [Described("Why this node is being rebuilt from the others; absent when it is not. Until then it gives no vote and answers no read by itself.")]
+    string? Rebuilding,
+    [Described("The entry by which the members are what they are; 0 while they are those the cluster began with.")] long ConfigurationIndex,
+    DiskBody? Disk,
+    ClusterMemberBody[] Members,
+    BackupBody? Backup,
+    LoadBody Load);
+
+[Described(Name = "Member")]
+internal sealed record ClusterMemberBody(
+    string Id,
+    [Described(Words = typeof(MemberRole))] string Role,
+    [Described(IsUrl = true)] string Url,
+    string Peer,
+    [property: JsonIgnore(Condition = Never)] long? MatchIndex,
+    [property: JsonIgnore(Condition = Never)] long? Lag,
+    [property: JsonIgnore(Condition = Never)] long? LastContactMs,
+    [Described("Up to which version it can apply entries, as it told this node; null while it has said nothing.")]
+    [property: JsonIgnore(Condition = Never)] int? StateVersion,
+    [Described("The room on its disk as it said last; only the leader knows.")] RoomBody? Disk,
+    [Described("A snapshot on its way to this member, or into the asked node when it is this member; absent otherwise.")] SnapshotBody? Snapshot);
+
+internal sealed record RoomBody([Described("Its free bytes.", Least = 0)] long Free, bool Low);
+
+internal sealed record SnapshotBody(long Index, long Bytes, long TotalBytes);
+
+[Described("The contents of a node's disk, by kind, in bytes; the sizes are at most 2 s old.", Name = "Disk")]
+internal sealed record DiskBody(
+    [Described("The node's data folder.")] string Folder,
+    [Described("The disk's size.", Least = 0)] long Total,
+    [Described("The free space.", Least = 0)] long Free,
+    [Described("The space that is to stay free: --disk-reserve.", Least = 0)] long Reserve,
+    [Described("The space that must be free beside the reserve, for rewriting files.", Least = 0)] long Working,
+    [Described("Whether there is less than both, or was and has not become an eighth of the reserve more: then only what makes room is written.")]
+    bool Low,
+    [Described("The log, the term and the vote.", Least = 0)] long Log,
+    [Described("The log's next file, kept ready.", Least = 0)] long Spare,
+    [Described("The rows with their history.", Least = 0)] long Rows,
+    [Described("Snapshots that are being received, and what copies that are being sent hold alone.", Least = 0)] long Snapshots,
+    [Described("Logs that were set aside as damaged.", Least = 0)] long Aside,
+    [Described("The folder backups.", Least = 0)] long Backups,
+    [Described("All else.", Least = 0)] long Other);
+
+[Described("The backups that this node makes by itself; absent when it makes none.", Name = "Backup")]
+internal sealed record BackupBody(
+    string Folder,
+    [Described("The newest one; absent while there is none.")] string? File,
+    [Described(Values = [BackupHeader.Full, BackupHeader.Increment])] string? Kind,
+    DateTime? At,
+    [Described("The revision that it reaches.")] long? Revision,
+    long? Bytes,
+    [Described("When the next one is due.")] DateTime? Next,
+    [Described("Why the last try failed; null when it did not.")][property: JsonIgnore(Condition = Never)] string? Error);
+
+[Described(
+    "The requests for rows that clients sent to this node since its start, and how long "
+    + "they lately took. A forwarded request is counted on the node that forwarded it.",
+    Name = "Load")]
+internal sealed record LoadBody(
+    [Described("Those that only read; null when there were none.")][property: JsonIgnore(Condition = Never)] LatencyBody? Reads,
+    [Described("Those that were to change something; null when there were none.")][property: JsonIgnore(Condition = Never)] LatencyBody? Writes,
+    [Described("How many of both were answered with a status of 500 or more.", Least = 0)] long Failed,
+    [Described("How long the log's syncs took; null when there were none.")][property: JsonIgnore(Condition = Never)] LatencyBody? Syncs);

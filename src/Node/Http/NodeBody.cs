@@ -1,0 +1,52 @@
+using System.Text.Json.Serialization;
+using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Consensus.Telemetry;
+using static System.Text.Json.Serialization.JsonIgnoreCondition;
+
+namespace RaftCluster.Node.Http;
+
+[Described("A node's report of itself, for troubleshooting.", Name = "Node")]
+internal sealed record NodeBody(
+    string Node,
+    string Version,
+    [Described("The protocol between nodes.")] int Protocol,
+    string Runtime,
+    string System,
+    int Processors,
+    DateTimeOffset StartedAt,
+    [Described("The time on its clock.")] DateTimeOffset Now,
+    [Described("Where Linux takes its time from.")][property: JsonIgnore(Condition = Never)] string? ClockSource,
+    [Described("How long the log's syncs took. Each write waits for one.")][property: JsonIgnore(Condition = Never)] LatencyBody? Sync,
+    PeerBody[] Peers,
+    HistoryBody History,
+    [Described("The copy of the tables without a leader, if there are any.")] OwnCopyBody? Copies,
+    [Described("The certificate that it shows; null without TLS.")][property: JsonIgnore(Condition = Never)] CertificateBody? Certificate,
+    decimal ElectionTimeoutMs,
+    decimal HeartbeatIntervalMs,
+    decimal MaxClockSkewMs,
+    [property: JsonIgnore(Condition = Never)] long? KeepHistoryMs,
+    [property: JsonIgnore(Condition = Never)] long? KeepRevisions,
+    [Described("The options that were stated at its start; values of secrets are (hidden).")] Dictionary<string, string> Options);
+
+internal sealed record PeerBody(
+    string Id,
+    [Described("How long it took to answer heartbeats; null when this node sent it none.")]
+    [property: JsonIgnore(Condition = Never)] LatencyBody? RoundTrip);
+
+internal sealed record HistoryBody(long OldestRevision, long Revision, DateTimeOffset? OldestAt);
+
+internal sealed record OwnCopyBody(int Incomplete, double CompareEveryMs, CopyPeerBody[] Peers);
+
+internal sealed record CopyPeerBody(string Node, int Hints, double ComparedAgoMs);
+
+internal sealed record CertificateBody(string Subject, DateTime NotBefore, DateTime NotAfter);
+
+[Described("How long something took lately, of the last 1,024 times, in milliseconds.", Name = "Latency")]
+internal sealed record LatencyBody(
+    [Described("How often it was done since the node's start.", Least = 0)] long Count, decimal P50Ms, decimal P99Ms, decimal MaxMs)
+{
+    public static LatencyBody? Of(Latency? latency) =>
+        latency is null ? null : new(latency.Count, Milliseconds(latency.Median), Milliseconds(latency.High), Milliseconds(latency.Longest));
+
+    public static decimal Milliseconds(TimeSpan time) => Math.Round((decimal)time.TotalMilliseconds, 3);
+}

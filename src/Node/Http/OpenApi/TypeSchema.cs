@@ -1,0 +1,72 @@
+using System.Collections.Concurrent;
+using System.Reflection;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+using RaftCluster.Node.Configuration;
+using static RaftCluster.Node.Http.OpenApi.Schema;
+
+namespace RaftCluster.Node.Http.OpenApi;
+
+/// <summary>
+/// Derives the schema of what the serialiser writes for a type. <c>JsonSchemaExporter</c> describes what it reads instead: there a member
+/// that is left out when null is required and nullable.
+/// </summary>
+internal static class TypeSchema
+{
+    // The document refuses two schemas of one name, so each record gets one.
+    private static readonly ConcurrentDictionary<Type, Schema> _known = new()
+    {
+        [typeof(bool)] = Bool,
+        [typeof(int)] = Int,
+        [typeof(long)] = Long,
+        // Generated clients read an integer into 64 bits with a sign.
+        [typeof(ulong)] = Number,
+        [typeof(double)] = Number,
+        [typeof(decimal)] = Number,
+        [typeof(string)] = Text,
+        [typeof(DateTime)] = Timestamp,
+        [typeof(DateTimeOffset)] = Timestamp,
+    };
+
+    public static Schema Of(JsonTypeInfo type) => _known.GetOrAdd(Nullable.GetUnderlyingType(type.Type) ?? type.Type, _ => type.Kind switch
+    {
+        JsonTypeInfoKind.Object => OfRecord(type),
+        JsonTypeInfoKind.Enumerable => ArrayOf(Of(type.Options.GetTypeInfo(type.ElementType!))),
+        JsonTypeInfoKind.Dictionary => MapOf(Of(type.Options.GetTypeInfo(type.ElementType!))),
+        _ => throw new InvalidOperationException($"{nameof(TypeSchema)} has no schema for {type.Type}"),
+    });
+
+    /// <summary>The schema of one member, for a request that takes it too.</summary>
+    public static Schema OfMember(JsonTypeInfo type, string name) => FieldOf(type.Properties.Single(member => member.Name == name)).Schema;
+
+    private static Schema OfRecord(JsonTypeInfo type)
+    {
+        var stated = Find<DescribedAttribute>(type.Type);
+        var schema = ObjectOf([.. type.Properties.Where(member => member.Get is not null).Select(FieldOf)]).Described(stated?.Text);
+        return stated?.Name is { } name ? Named(name, schema) : schema;
+    }
+
+    private static Field FieldOf(JsonPropertyInfo member)
+    {
+        var stated = Find<DescribedAttribute>(member.AssociatedParameter?.AttributeProvider) ?? Find<DescribedAttribute>(member.AttributeProvider);
+        var plain = Of(member.Options.GetTypeInfo(member.PropertyType));
+        var schema = stated switch
+        {
+            { Words: { } words } => WordsOf(words),
+            { Values: { } values } => Words(values),
+            { IsUrl: true } => Url,
+            { HexDigits: > 0 } => Hex(stated.HexDigits),
+            { Least: >= 0 } => plain.AtLeast(stated.Least),
+            _ => plain,
+        };
+        return (Find<JsonIgnoreAttribute>(member.AttributeProvider)?.Condition ?? member.Options.DefaultIgnoreCondition, member.IsGetNullable) switch
+        {
+            (JsonIgnoreCondition.WhenWritingNull, true) or (JsonIgnoreCondition.WhenWritingDefault, _) => Optional(member.Name, schema, stated?.Text),
+            (_, true) => Required(member.Name, schema.OrNull(), stated?.Text),
+            _ => Required(member.Name, schema, stated?.Text),
+        };
+    }
+
+    private static T? Find<T>(ICustomAttributeProvider? place)
+        where T : Attribute => (T?)place?.GetCustomAttributes(typeof(T), inherit: false).SingleOrDefault();
+}

@@ -1,0 +1,146 @@
+using System.Text.Json;
+using RaftCluster.Node.Consensus;
+
+namespace RaftCluster.Tests.Node.Http;
+
+/// <summary>Requests that lead one node through every operation of the HTTP API.</summary>
+internal static class ApiTour
+{
+    /// <summary>Status, verb, target and body, in an order in which each finds what it needs.</summary>
+    private const string Steps = """
+        201 POST /v1/leases {"ttl":"1h","owner":"me"}
+        201 PUT /v1/kv/a?lease=2 1
+        200 PUT /v1/leases/2
+        200 GET /v1/leases/2
+        201 PUT /v1/kv/%ff?idempotency-key=k 1
+        201 PUT /v1/kv/%ff?idempotency-key=k 1
+        422 PUT /v1/kv/b?idempotency-key=k 2
+        412 PUT /v1/kv/b?if-match=* 2
+        412 PUT /v1/kv/b?fence=l;1 2
+        200 GET /v1/kv/a
+        304 GET /v1/kv/a?if-none-match=*
+        404 GET /v1/kv/b
+        200 GET /v1/kv
+        200 GET /v1/kv?limit=1&keys=true
+        200 GET /v1/kv?count=true
+        400 GET /v1/kv?limit=0
+        200 POST /v1/txn {"then":[{"op":"put","key64":"/g==","value64":"/w==","lease":"LARGE"}]}
+        200 PUT /v1/leases/LARGE
+        200 GET /v1/leases/LARGE
+        200 GET /v1/kv
+        200 DELETE /v1/kv/%ff
+        201 PUT /v1/tables/t {"columns":[{"name":"n","type":"number","nullable":true,"default":0}],"maxRows":2}
+        201 PUT /v1/tables/t/rows/r?ttl=1h {"n":1}
+        201 POST /v1/tables/t/rows?lease=2 {}
+        507 POST /v1/tables/t/rows {}
+        200 PATCH /v1/tables/t/rows/r {"n":2}
+        200 PUT /v1/tables/t/rows/r?lease=LARGE {"n":2}
+        200 GET /v1/tables/t/rows/r
+        200 GET /v1/tables/t/rows
+        200 GET /v1/tables/t
+        200 GET /v1/tables/kv
+        200 POST /v1/txn {"if":[{"key":"a","exists":true}],"then":[{"op":"put","key":"c","value":"1","ttl":"1h"},{"op":"add","key":"c"},{"op":"get","key":"c"}]}
+        200 POST /v1/txn {"then":[{"op":"range","prefix":"c"},{"op":"append","key":"c","value":"x"},{"op":"delete","key":"c"},{"op":"deleteRange","prefix":"c"}]}
+        200 POST /v1/batch {"items":[{"op":"add","key":"d"},{"op":"patch","table":"t","key":"r","value":{}},{"op":"delete","key":"d"}]}
+        200 POST /v1/batch {"items":[{"op":"put","table":"none","key":"r","value":{}},{"then":[{"op":"put","key":"e","value":""}]}]}
+        200 GET /v1/changes?from=1
+        200 GET /v1/changes?from=0
+        201 PUT /v1/tables/k {"key":"revision","maxBytes":9999}
+        200 POST /v1/txn {"then":[{"op":"put","table":"k","value":{}},{"op":"patch","table":"t","key":"r","value":{}}]}
+        200 POST /v1/batch {"items":[{"op":"put","table":"k","value":{},"lease":"LARGE","idempotencyKey":"i"}]}
+        200 POST /v1/batch {"items":[{"op":"put","table":"k","value":{},"lease":"LARGE","idempotencyKey":"i"}]}
+        200 GET /v1/tables
+        200 DELETE /v1/tables/t/rows/r
+        200 DELETE /v1/tables/t/rows?all=true
+        200 DELETE /v1/tables/t
+        200 DELETE /v1/leases/2
+        200 DELETE /v1/kv?all=true
+        200 PUT /v1/locks/l?owner=me&ttl=1h&guard=g
+        409 PUT /v1/locks/l?owner=you
+        200 PUT /v1/locks/m?owner=me&ttl=1h
+        200 GET /v1/locks?limit=1
+        200 GET /v1/locks/l
+        200 GET /v1/locks
+        200 DELETE /v1/locks/l?owner=me
+        201 PUT /v1/tokens/app {"role":"read","on":["kv/app/"]}
+        200 GET /v1/tokens/app
+        200 GET /v1/tokens
+        200 DELETE /v1/tokens/app
+        201 PUT /v1/tables/m {"leaderless":{"w":1,"r":1,"sloppy":true},"conflicts":"merge","columns":[{"name":"n","type":"number","merge":"sum"}]}
+        201 PUT /v1/tables/c {"leaderless":{},"conflicts":"record"}
+        201 PUT /v1/tables/c/rows/r?w=1&ttl=1h {"n":1}
+        200 PUT /v1/tables/c/rows/r?w=1 {"n":2}
+        201 POST /v1/tables/c/rows?w=1&n=all&ttl=1h {}
+        200 GET /v1/tables/c/rows/r
+        200 GET /v1/tables/c/rows?r=1
+        200 GET /v1/tables/c/rows/r?conflicts=true&n=1
+        400 GET /v1/tables/c/rows/r?n=2
+        409 DELETE /v1/tables/c/rows/r
+        201 PUT /v1/tables/c/rows/q {}
+        200 DELETE /v1/tables/c/rows/q
+        200 GET /v1/conflicts?table=c
+        200 GET /v1/tables/c/copies
+        200 POST /v1/tables/c/copies
+        200 GET /v1/tables
+        201 PUT /v1/sites/eu {"own":true}
+        201 PUT /v1/tables/s {"sites":["eu","us"],"conflicts":"home","home":{"":"eu"}}
+        201 PUT /v1/tables/s/rows/r {}
+        200 GET /v1/tables/s/rows/r?conflicts=true
+        200 DELETE /v1/tables/s/rows/r
+        200 GET /v1/tables/s
+        200 GET /v1/sites
+        409 GET /v1/sites/eu/changes?from=1
+        404 DELETE /v1/sites/us
+        200 GET /v1/snapshot
+        200 POST /v1/compact {"revision":5}
+        200 POST /v1/compact?idempotency-key=c {"revision":5}
+        200 POST /v1/compact?idempotency-key=c {"revision":5}
+        422 POST /v1/compact?idempotency-key=k {"revision":6}
+        410 GET /v1/kv?rev=1
+        202 PUT /v1/kv/a?durability=leader 1
+        202 PUT /v1/sites/eu?durability=leader {"own":true}
+        202 POST /v1/compact?durability=leader {"revision":5}
+        200 POST /v1/batch?durability=leader {"items":[{"op":"add","key":"d"}]}
+        200 GET /v1/members
+        400 POST /v1/members {}
+        400 PATCH /v1/members/n1 {}
+        404 DELETE /v1/members/n9
+        200 GET /v1/cluster
+        200 GET /v1/cluster/nodes
+        200 GET /v1/node
+        200 GET /v1/node/log
+        200 GET /livez
+        200 GET /readyz
+        200 GET /metrics
+        200 GET /ui
+        200 GET /ui/app.js
+        200 GET /openapi.json
+        200 GET /problems/held
+        409 POST /v1/cluster/leader {}
+        200 POST /v1/cluster/drain {}
+        200 POST /v1/cluster/undrain {}
+        200 POST /v1/cluster/failover {}
+        """;
+
+    public static IEnumerable<Step> All =>
+        from line in Steps.Replace("LARGE", $"{long.MaxValue}", StringComparison.Ordinal).Split('\n', StringSplitOptions.TrimEntries)
+        let words = line.Split(' ', 4)
+        select new Step(words[0], words[1], words[2], words.ElementAtOrDefault(3));
+
+    /// <summary>Starts a node with the lease LARGE. Only a client of etcd can choose such an id.</summary>
+    public static async Task<TestNode> StartAsync()
+    {
+        var node = await TestNode.LeaderAsync(options => options with { Wait = TimeSpan.FromMinutes(1), FeedProgress = TimeSpan.FromMilliseconds(20) });
+        Assert.Equal(200, (await node.SendAsync("POST", "/v3/lease/grant", $$"""{"ID":"{{long.MaxValue}}","TTL":3600}""")).Status);
+        node.Consensus.AnswerToChange = _ => new MembershipAnswer.Refused(MembershipRefusal.NoSuchMember, "there is no such member");
+        return node;
+    }
+
+    internal sealed record Step(string Status, string Verb, string Target, string? Body = null)
+    {
+        public JsonElement Operation => ApiDocument.OperationOf(Verb, Target);
+
+        public Task<Answer> SendAsync(TestNode node) =>
+            node.SendAsync(Verb, Target, Body, Body is null ? "Accept: application/json" : "Content-Type: application/json");
+    }
+}
