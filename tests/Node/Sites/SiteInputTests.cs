@@ -75,6 +75,15 @@ public sealed class SiteInputTests
     }
 
     [Fact]
+    public async Task Shared_row_with_conflicts_false_is_the_row_itself()
+    {
+        await using var eu = await StartAsync("eu");
+        await eu.WriteAsync("PUT", Path, """{"sites":["eu","us"],"conflicts":"merge"}""");
+        await eu.SetAsync("1", """{"a":7}""");
+        Assert.Equal(7, (await eu.GetAsync($"{Path}/rows/1?conflicts=false")).Json.GetProperty("a").GetInt32());
+    }
+
+    [Fact]
     public async Task Merged_row_may_have_any_number_of_members_with_any_names()
     {
         await using var eu = await StartAsync("eu");

@@ -33,7 +33,13 @@ internal static class SharedRow
     /// <summary>Answers <c>GET …/rows/{key}?conflicts=true</c>: all versions, and the context of a write that replaces them.</summary>
     public static ValueTask GetAsync(Call call, Table table)
     {
-        var problem = Routes.ReadKey(call, out var key) ?? call.Query.TakeSwitch("conflicts", out _) ?? call.Query.RefuseRest("conflicts");
+        var problem = call.Query.TakeSwitch("conflicts", out var wantsVersions);
+        if (problem is null && !wantsVersions)
+        {
+            return ReadRow.AnswerAsync(call);
+        }
+
+        problem = Routes.ReadKey(call, out var key) ?? problem ?? call.Query.RefuseRest("conflicts");
         return problem is not null ? call.RefuseAsync(problem) : ConflictRequests.ReadSharedAsync(call, table, key);
     }
 }
