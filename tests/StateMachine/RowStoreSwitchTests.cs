@@ -212,13 +212,14 @@ public sealed class RowStoreSwitchTests : IDisposable
             {
                 var applied = store.Applied.Index;
                 store.Flush();
-                Assert.InRange(store.Persisted.Index, applied, store.Applied.Index);
+                Assert.InRange(store.Persisted.Index, applied, store.Applied.Index + 1);
             },
             round =>
             {
                 var applied = store.Applied.Index;
                 var folder = _folder.Sub($"beside {round}");
-                Assert.InRange(store.Checkpoint(folder).Index, applied, store.Applied.Index);
+                // The files have an entry a moment before it counts as applied.
+                Assert.InRange(store.Checkpoint(folder).Index, applied, store.Applied.Index + 1);
                 Directory.Delete(folder, recursive: true);
             },
         }.Select(act => Task.Run(() =>

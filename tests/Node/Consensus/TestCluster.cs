@@ -83,6 +83,16 @@ internal sealed class TestCluster : IAsyncDisposable
         }
     }
 
+    /// <summary>Gives a cluster with manual failover its first leader. An election needs only a majority, so this also waits until all nodes count.</summary>
+    public async Task ElectFirstAsync(string id, CancellationToken cancellation)
+    {
+        Assert.IsType<LeadershipResult.Done>(await this[id].FailOverAsync(cancellation));
+        while (Nodes.Any(node => node.Status.IsNew) || this[id].Status.Members.Any(member => member.MatchIndex is not > 0))
+        {
+            await Task.Delay(5, cancellation);
+        }
+    }
+
     /// <param name="id">Which node.</param>
     /// <param name="clusterId">Of which cluster it thinks it is.</param>
     /// <param name="members">The members as it knows them, where that is not as they are.</param>

@@ -12,7 +12,7 @@ public sealed class OperatorTests
     public async Task With_manual_failover_nobody_stands_until_one_is_told_to()
     {
         await using var cluster = await TestCluster.StartAsync(3, options => options with { Failover = FailoverMode.Manual });
-        Assert.IsType<LeadershipResult.Done>(await cluster["n2"].FailOverAsync(Cancellation));
+        await cluster.ElectFirstAsync("n2", Cancellation);
         var leader = await cluster.LeaderAsync(Cancellation);
         Assert.Equal("n2", leader.Status.Self.Id);
         await DoneAsync(leader, "a");
@@ -41,7 +41,7 @@ public sealed class OperatorTests
     public async Task With_manual_failover_a_leader_can_hand_over()
     {
         await using var cluster = await TestCluster.StartAsync(3, options => options with { Failover = FailoverMode.Manual });
-        Assert.IsType<LeadershipResult.Done>(await cluster["n1"].FailOverAsync(Cancellation));
+        await cluster.ElectFirstAsync("n1", Cancellation);
 
         Assert.IsType<LeadershipResult.Done>(await cluster["n1"].HandOverAsync("n3", Cancellation));
 
@@ -52,7 +52,7 @@ public sealed class OperatorTests
     public async Task A_node_that_is_told_to_stand_and_is_behind_is_not_elected()
     {
         await using var cluster = await TestCluster.StartAsync(3, options => options with { Failover = FailoverMode.Manual });
-        Assert.IsType<LeadershipResult.Done>(await cluster["n1"].FailOverAsync(Cancellation));
+        await cluster.ElectFirstAsync("n1", Cancellation);
         await cluster.StopAsync("n3");
         await DoneAsync(cluster["n1"], "a");
         await cluster.StopAsync("n1");
