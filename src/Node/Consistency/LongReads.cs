@@ -115,13 +115,8 @@ internal sealed class Pace(LongReads threads)
     }
 
     /// <summary>Gives the thread back when the read has ended: what its connection asks next is not for here.</summary>
-    public async ValueTask EndAsync()
-    {
-        if (IsLong)
-        {
-            await Task.Yield();
-        }
-    }
+    /// <remarks>An async method could finish on the pool before its caller awaits it, and the caller would keep the thread.</remarks>
+    public ConfiguredTaskAwaitable EndAsync() => Task.CompletedTask.ConfigureAwait(IsLong ? ConfigureAwaitOptions.ForceYielding : ConfigureAwaitOptions.None);
 
     /// <summary>The wait for a turn.</summary>
     internal readonly struct NextTurn(Pace pace) : ICriticalNotifyCompletion
