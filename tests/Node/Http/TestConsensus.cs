@@ -23,6 +23,9 @@ internal sealed partial class TestConsensus(Member self, ImmutableArray<Member> 
     /// <summary>Whether the others are out of reach.</summary>
     public bool IsCutOff { get; set; }
 
+    /// <summary>Happens when this node asks for a read index.</summary>
+    public Action? BeforeReadIndex { get; set; }
+
     /// <summary>Answers proposals instead of this leader.</summary>
     public Func<ReadOnlyMemory<byte>, Proposal>? Answer { get; set; }
 
@@ -175,6 +178,7 @@ internal sealed partial class TestConsensus(Member self, ImmutableArray<Member> 
 
     public async ValueTask<ReadIndex?> ConfirmLeadershipAsync(CancellationToken cancellation)
     {
+        BeforeReadIndex?.Invoke();
         var begunAt = time.GetTimestamp();
         while (true)
         {

@@ -27,6 +27,19 @@ public sealed class LaggingNodeTests
         Assert.Equal(200, (await node.SendAsync("DELETE", "/v1/tables/carts/rows/42", null)).Status);
     }
 
+    [Fact]
+    public async Task Lagging_follower_lists_the_conflicts_of_a_new_table()
+    {
+        var pair = await TestNode.PairAsync(options => options with { Wait = TimeSpan.FromMinutes(5) });
+        await using var leader = pair.Leader;
+        await using var follower = pair.Follower;
+        follower.Consensus.IsCutOff = true;
+        await leader.SendAsync("PUT", Table, """{"leaderless":{},"conflicts":"record"}""");
+        follower.Consensus.BeforeReadIndex = follower.Consensus.Reconnect;
+
+        Assert.Equal(200, (await follower.GetAsync("/v1/conflicts?table=carts")).Status);
+    }
+
     [Theory]
     [InlineData("Raft-Durability: quorum", 200, 404)]
     [InlineData("Idempotency-Key: once", 200, 404)]

@@ -19,7 +19,14 @@ internal static class ConflictRequests
             return;
         }
 
-        if (Find(request, name, out var table) is { } problem)
+        var table = Find(request, name);
+        if (Check(request, name, table) is not null)
+        {
+            // The table may have been made or shared a moment ago.
+            table = await RequestRouter.FindNewestAsync(request, name);
+        }
+
+        if (Check(request, name, table) is { } problem)
         {
             await request.RefuseAsync(problem);
             return;
@@ -54,13 +61,15 @@ internal static class ConflictRequests
             : request.RefuseAsync(new Problem(ProblemCode.Absent, "there is no row of this key") { Revision = revision }));
     }
 
-    private static Problem? Find(RequestContext request, string name, out Table? table)
+    private static Table? Find(RequestContext request, string name)
     {
         using var rows = request.Node.Store.Read();
-        table = request.Node.Definitions.Find(rows, name, rows.Position.Revision);
-        return table is null ? TableChecks.Absent(name)
+        return request.Node.Definitions.Find(rows, name, rows.Position.Revision);
+    }
+
+    private static Problem? Check(RequestContext request, string name, Table? table) =>
+        table is null ? TableChecks.Absent(name)
             : table.Definition is { Leaderless: null, Sites.IsEmpty: true } && !request.Node.Store.Conflicts.Lost.ContainsKey(name) ? Problem.Malformed(
                 "table", $"{name} has no conflicts, since its leader orders all writes: only shared tables and those without a leader have them")
             : null;
-    }
 }
