@@ -55,8 +55,21 @@ internal sealed class Driver(Func<IConnection> connect, int rows, ulong seed)
     public void Sweep(int first, int last, int step)
     {
         using var connection = connect();
+        Complete(connection, (last - first + step - 1) / step, number => first + (number * step));
+    }
+
+    /// <summary>Sends so many requests for each slot of the connection, to rows that the seed chooses.</summary>
+    /// <exception cref="IOException">An answer was not what was asked for.</exception>
+    public void Send(int each)
+    {
+        using var connection = connect();
+        Complete(connection, each * connection.Slots, _ => NextRow());
+    }
+
+    private static void Complete(IConnection connection, int requests, Func<int, int> rowOf)
+    {
         var rowsUnderWay = new int[connection.Slots];
-        var next = first;
+        var sent = 0;
         var underWay = 0;
         var refusals = 0;
         void Send(int slot, int row)
@@ -65,9 +78,9 @@ internal sealed class Driver(Func<IConnection> connect, int rows, ulong seed)
             connection.Send(slot, row);
         }
 
-        for (; underWay < connection.Slots && next < last; underWay++, next += step)
+        for (; underWay < connection.Slots && sent < requests; underWay++)
         {
-            Send(underWay, next);
+            Send(underWay, rowOf(sent++));
         }
 
         while (underWay > 0)
@@ -78,7 +91,7 @@ internal sealed class Driver(Func<IConnection> connect, int rows, ulong seed)
                 // A server that can't keep up refuses, or does not know: the row is touched again, and not for ever.
                 if (++refusals > MaximumRefusals)
                 {
-                    throw new IOException($"a row could not be written beforehand: {What(answer)}");
+                    throw new IOException($"a request failed again and again: {What(answer)}");
                 }
 
                 Send(answer.Slot, rowsUnderWay[answer.Slot]);
@@ -86,10 +99,9 @@ internal sealed class Driver(Func<IConnection> connect, int rows, ulong seed)
             }
 
             underWay--;
-            if (next < last)
+            if (sent < requests)
             {
-                Send(answer.Slot, next);
-                next += step;
+                Send(answer.Slot, rowOf(sent++));
                 underWay++;
             }
         }

@@ -53,6 +53,12 @@ internal static class Round
             latency);
     }
 
+    /// <summary>Has each client send so many requests. The same seed gives the same rows.</summary>
+    /// <exception cref="IOException">An answer was not what was asked for.</exception>
+    public static void Send(int connections, Func<int, IConnection> connect, int rows, int each, int seed) => OnThreads(
+        [.. Enumerable.Range(0, connections).Select(number => new Driver(() => connect(number), rows, (ulong)((seed * connections) + number + 1)))],
+        (driver, _) => driver.Send(each));
+
     /// <summary>Touches every row once.</summary>
     public static void Sweep(int connections, Func<int, IConnection> connect, int rows) => Sweep(connections, connect, 0, rows, step: 1);
 

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Net;
 using System.Text.Json;
 using RaftCluster.Bench.Load;
@@ -159,6 +160,15 @@ internal sealed class RaftServers(string program, string folder, params string[]
     {
         using var view = JsonDocument.Parse(await _http.GetStringAsync(new Uri($"http://{_nodes[0]}/v1/cluster"), stop));
         return view.RootElement.GetProperty("term").GetInt64();
+    }
+
+    /// <summary>The bytes that all nodes have allocated on their managed heaps.</summary>
+    public async Task<double> AllocatedAsync(CancellationToken stop)
+    {
+        var pages = await Task.WhenAll(_nodes.Select(node => _http.GetStringAsync(new Uri($"http://{node}/metrics"), stop)));
+        return pages
+            .Select(page => page.Split('\n').Single(line => line.StartsWith("raftcluster_runtime_allocated_bytes_total", StringComparison.Ordinal)))
+            .Sum(line => double.Parse(line.Split(' ')[^1], CultureInfo.InvariantCulture));
     }
 
     /// <summary>Kills a node.</summary>

@@ -27,6 +27,13 @@ internal sealed record ClientLoad(IDialect Dialect, Rows Rows, int Connections =
         return Round.Run(connections, connect, Rows.Count, duration, stop);
     }
 
+    /// <inheritdoc cref="Round.Send"/>
+    public void Send(IPEndPoint node, Work work, int clients, int each, int seed)
+    {
+        var (connections, connect) = Deal(node, work, clients);
+        Round.Send(connections, connect, Rows.Count, each, seed);
+    }
+
     /// <summary>Writes the rows of a range once.</summary>
     /// <param name="node">The node.</param>
     /// <param name="work">How they are written.</param>

@@ -1,0 +1,16 @@
+using RaftCluster.Bench.Load;
+
+namespace RaftCluster.Bench.Pairs;
+
+/// <summary>The builds to compare, and how.</summary>
+/// <param name="Program">The build to judge.</param>
+/// <param name="Before">The build to compare it with.</param>
+/// <param name="Works">The kinds of requests.</param>
+/// <param name="Pairs">How many pairs of clusters each kind gets.</param>
+/// <param name="Turns">How often the clusters of a pair take turns.</param>
+/// <param name="Starts">How many pairs of starts are timed.</param>
+/// <param name="Keys">How many rows, all written beforehand.</param>
+/// <param name="NewestFormats">Whether each cluster first raises its state version.</param>
+/// <param name="Folder">Where data and logs go; removed afterwards.</param>
+internal sealed record PairsOptions(
+    string Program, string Before, IReadOnlyList<Work> Works, int Pairs, int Turns, int Starts, int Keys, bool NewestFormats, string Folder);
