@@ -9,8 +9,6 @@ namespace RaftCluster.Chaos.Faults;
 /// </summary>
 internal sealed class DeposedLeaderFault(string name, string what) : NetworkFault(name, what)
 {
-    private static readonly Weather _cut = new(Cut: true);
-
     /// <inheritdoc/>
     public override int LeastNodes => 3;
 
@@ -25,8 +23,7 @@ internal sealed class DeposedLeaderFault(string name, string what) : NetworkFaul
 
         report.Meets(leader.Id);
         var ways = context.Network.Ways((from, to) => from == leader.Id || to == leader.Id);
-        await context.Network.AddAsync(ways, _cut);
-        try
+        await using (await NetworkCut.BeginAsync(context.Network, ways))
         {
             if (await Until.IsAsync(hold, async () => await context.LeaderAsync() is { } next && next != leader))
             {
@@ -35,10 +32,6 @@ internal sealed class DeposedLeaderFault(string name, string what) : NetworkFaul
 
             // Otherwise its last entry would arrive late, and it would wait for the old connections.
             await context.Network.ResetAsync(ways);
-        }
-        finally
-        {
-            await context.Network.RemoveAsync(ways, _cut);
         }
     }
 }

@@ -46,6 +46,9 @@ internal sealed class FaultContext
     /// <summary>How many make a majority.</summary>
     public int Majority => (Nodes.Count / 2) + 1;
 
+    /// <summary>Whether any client has used a table without a leader.</summary>
+    public bool UsesLeaderless => Journal.Records.Any(record => record is Operation { IsLeaderless: true });
+
     /// <summary>The node that leads, as far as nodes say; null when none does.</summary>
     public async Task<NodeProcess?> LeaderAsync()
     {

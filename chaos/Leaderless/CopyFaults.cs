@@ -10,7 +10,6 @@ namespace RaftCluster.Chaos.Leaderless;
 internal sealed class LostDiskFault(string name, string what, bool isWhole) : NetworkFault(name, what)
 {
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(90);
-    private static readonly Weather _cut = new(Cut: true);
 
     /// <inheritdoc/>
     public override bool TakesLong => true;
@@ -40,8 +39,7 @@ internal sealed class LostDiskFault(string name, string what, bool isWhole) : Ne
         Directory.Delete(isWhole ? context.Group.DataOf(node) : copy, recursive: true);
         report.TookEffect($"{node.Id} lost {(isWhole ? "its data folder" : "its copy")}");
         var ways = context.Network.Ways((from, to) => !isWhole && (from == node.Id || to == node.Id));
-        await context.Network.AddAsync(ways, _cut);
-        try
+        await using (await NetworkCut.BeginAsync(context.Network, ways))
         {
             await Restart.RunAsync(context, [node], chance, report);
             // These find their connections closed.
@@ -49,10 +47,6 @@ internal sealed class LostDiskFault(string name, string what, bool isWhole) : Ne
 
             // The empty copy must neither deny the one row, nor claim to have seen the other's version.
             await Task.WhenAll(reader.ReadAsync("r=1"), writer.WriteAsync(CopyClient.ToOne), context.HoldAsync(hold));
-        }
-        finally
-        {
-            await context.Network.RemoveAsync(ways, _cut);
         }
 
         if (!await Until.IsAsync(_bound, () => IsBackAsync(context, node, chance, report)))
@@ -90,7 +84,7 @@ internal sealed class LateCopyFault(string name, string what) : NetworkFault(nam
     /// <inheritdoc/>
     public override async Task RunAsync(FaultContext context, Random chance, TimeSpan hold, FaultReport report)
     {
-        if (!context.Journal.Records.Any(record => record is Operation { IsLeaderless: true }))
+        if (!context.UsesLeaderless)
         {
             report.Skip("nobody uses a table without a leader");
             return;
@@ -117,8 +111,6 @@ internal sealed class LateCopyFault(string name, string what) : NetworkFault(nam
 /// <summary>A node misses a write to all copies while it is down. It comes back cut off, and is asked for that row.</summary>
 internal sealed class StaleCopyFault(string name, string what) : NetworkFault(name, what)
 {
-    private static readonly Weather _cut = new(Cut: true);
-
     /// <inheritdoc/>
     public override int LeastNodes => 3;
 
@@ -127,7 +119,7 @@ internal sealed class StaleCopyFault(string name, string what) : NetworkFault(na
     {
         var nodes = context.Free().OrderBy(_ => chance.Next()).ToList();
         using var claim = nodes.Count < 2 ? null : context.Claim(nodes[0]);
-        if (claim is null || !context.Journal.Records.Any(record => record is Operation { IsLeaderless: true }))
+        if (claim is null || !context.UsesLeaderless)
         {
             report.Skip("too few nodes are free, or nobody uses a table without a leader");
             return;
@@ -142,15 +134,10 @@ internal sealed class StaleCopyFault(string name, string what) : NetworkFault(na
         await writer.WriteAsync("w=all");
         report.TookEffect($"{node.Id} missed a write");
         var ways = context.Network.Ways((from, to) => from == node.Id || to == node.Id);
-        await context.Network.AddAsync(ways, _cut);
-        try
+        await using (await NetworkCut.BeginAsync(context.Network, ways))
         {
             await Restart.RunAsync(context, [node], chance, report);
             await Task.WhenAll(reader.ReadAsync("r=1"), context.HoldAsync(hold));
-        }
-        finally
-        {
-            await context.Network.RemoveAsync(ways, _cut);
         }
     }
 }

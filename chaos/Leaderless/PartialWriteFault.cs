@@ -8,8 +8,6 @@ namespace RaftCluster.Chaos.Leaderless;
 /// <summary>A write reaches one copy alone. A majority with that copy is read, and then one without it, which must not show less.</summary>
 internal sealed class PartialWriteFault(string name, string what) : NetworkFault(name, what)
 {
-    private static readonly Weather _cut = new(Cut: true);
-
     /// <inheritdoc/>
     public override int LeastNodes => 3;
 
@@ -19,7 +17,7 @@ internal sealed class PartialWriteFault(string name, string what) : NetworkFault
     /// <inheritdoc/>
     public override async Task RunAsync(FaultContext context, Random chance, TimeSpan hold, FaultReport report)
     {
-        if (!context.Journal.Records.Any(record => record is Operation { IsLeaderless: true }))
+        if (!context.UsesLeaderless)
         {
             report.Skip("nobody uses a table without a leader");
             return;
@@ -51,14 +49,9 @@ internal sealed class PartialWriteFault(string name, string what) : NetworkFault
     {
         using var reader = new Witness(context.World, Workload.Copied, majority[^1]) { Row = row };
         var ways = context.Network.Ways((from, to) => from == majority[^1].Id && !majority.Exists(node => node.Id == to));
-        await context.Network.AddAsync(ways, _cut);
-        try
+        await using (await NetworkCut.BeginAsync(context.Network, ways))
         {
             return await reader.ReadAsync("r=majority");
-        }
-        finally
-        {
-            await context.Network.RemoveAsync(ways, _cut);
         }
     }
 }
