@@ -19,7 +19,7 @@ internal static class ConflictRequests
             return;
         }
 
-        var table = Find(request, name);
+        var table = RequestRouter.Find(request.Node, name);
         if (Check(request, name, table) is not null)
         {
             // The table may have been made or shared a moment ago.
@@ -59,12 +59,6 @@ internal static class ConflictRequests
         await (found.Versions.Count > 0
             ? request.AnswerAsync(new Result.VersionsFound(table, found, rows.Get(table.Name, key, revision)?.Revision))
             : request.RefuseAsync(new Problem(ProblemCode.Absent, "there is no row of this key") { Revision = revision }));
-    }
-
-    private static Table? Find(RequestContext request, string name)
-    {
-        using var rows = request.Node.Store.Read();
-        return request.Node.Definitions.Find(rows, name, rows.Position.Revision);
     }
 
     private static Problem? Check(RequestContext request, string name, Table? table) =>

@@ -12,13 +12,19 @@ internal static class RequestRouter
     /// <summary>The table, if its copies serve it as far as this node knows.</summary>
     public static Table? Leaderless(NodeServices node, string table) => node.Leaderless?.Tables.FindLeaderless(table);
 
+    /// <summary>Finds a table as this node has it.</summary>
+    public static Table? Find(NodeServices node, string table)
+    {
+        using var rows = node.Store.Read();
+        return node.Definitions.Find(rows, table, rows.Position.Revision);
+    }
+
     /// <summary>Finds a table that may have been made a moment ago. Without a leader to ask, this node's definition counts.</summary>
     public static async ValueTask<Table?> FindNewestAsync(RequestContext request, string table)
     {
         using var deadline = request.StartDeadline();
         _ = await request.Node.Gate.ConfirmAsync(deadline.Token);
-        using var rows = request.Node.Store.Read();
-        return request.Node.Definitions.Find(rows, table, rows.Position.Revision);
+        return Find(request.Node, table);
     }
 
     /// <summary>Whether a request for one row goes to the row's home, if that is elsewhere. Writes do and reads don't, unless they say otherwise.</summary>
