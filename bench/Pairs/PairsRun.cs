@@ -29,8 +29,10 @@ internal sealed class PairsRun(PairsOptions options)
             Print($"{work.Name()}, bytes", [.. costs.Select(pair => (pair.Now.Bytes, pair.Before.Bytes))]);
         }
 
-        Print("start, ms", await PairsAsync<double>(
-            options.Starts, nodes: 1, async nodes => [await TimeStartAsync(nodes[0], stop), await TimeStartAsync(nodes[1], stop)]));
+        var starts = await PairsAsync<Starts>(
+            options.Starts, nodes: 1, async nodes => [await StartTwiceAsync(nodes[0], stop), await StartTwiceAsync(nodes[1], stop)]);
+        Print("first start, ms", [.. starts.Select(pair => (pair.Now.First, pair.Before.First))]);
+        Print("start after a kill, ms", [.. starts.Select(pair => (pair.Now.Second, pair.Before.Second))]);
         return 0;
     }
 
@@ -41,12 +43,15 @@ internal sealed class PairsRun(PairsOptions options)
         Console.WriteLine($"| {what} | {pairs.Count} | {now:N0} | {before:N0} | {ratio.Mean:F3} | {ratio.Low:F3}–{ratio.High:F3} |");
     }
 
-    /// <summary>The milliseconds from the start of an empty node to its first acknowledged write.</summary>
-    private static async Task<double> TimeStartAsync(RaftServers node, CancellationToken stop)
+    private static async Task<Starts> StartTwiceAsync(RaftServers node, CancellationToken stop) =>
+        new(await TimeStartAsync(node, node.Launch, stop), await TimeStartAsync(node, () => node.Start(0), stop));
+
+    /// <summary>The milliseconds from the start of a node to its first acknowledged write. The node is killed then.</summary>
+    private static async Task<double> TimeStartAsync(RaftServers node, Action start, CancellationToken stop)
     {
         using var http = new HttpClient();
         var begun = Stopwatch.GetTimestamp();
-        node.Launch();
+        start();
         await Until.SoonAsync("the node takes a write", [node.Process(0)], WritesAsync, TimeSpan.FromMinutes(1), stop);
         var took = Stopwatch.GetElapsedTime(begun);
         await node.KillAsync(0);
@@ -123,4 +128,7 @@ internal sealed class PairsRun(PairsOptions options)
 
     /// <summary>Processor time and allocations of all nodes of a cluster.</summary>
     private readonly record struct Cost(double Microseconds, double Bytes);
+
+    /// <summary>The milliseconds of a start in an empty folder, and of the next one.</summary>
+    private readonly record struct Starts(double First, double Second);
 }

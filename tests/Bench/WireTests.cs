@@ -60,6 +60,9 @@ public sealed class WireTests
     [InlineData("growth --values 1048577", "'1048577' is not a number from 1 to 1048576")]
     [InlineData("growth --nodes 2", "'2' is not 1, 3, 5 or 7")]
     [InlineData("run --work txn --value-size 501", "with --work txn a value has at most 500 bytes")]
+    [InlineData("pairs --before old --work put,txn --newest-formats", null)]
+    [InlineData("pairs", "'--before' is required")]
+    [InlineData("pairs --before old --pairs 5", "'5' is not a number from 6 to 1000")]
     [InlineData("run --work get", "no work is called 'get'")]
     public void A_command_line_is_taken_or_refused_with_a_reason(string line, string? error)
     {
