@@ -9,6 +9,9 @@ namespace RaftCluster.Node.Consensus.Log;
 internal sealed class SegmentFactory(IDisk disk, string folder, SegmentedLogOptions options, Func<ulong> salts, Action<Exception> failed)
     : IDisposable
 {
+    /// <summary>A new node waits until its first segment is zeroed and synced, so that one is short. Later ones are made in the background.</summary>
+    private const int LongestFirst = 4 << 20;
+
     private readonly string _sparePath = Path.Combine(folder, LogFolder.Spare);
     private Task<IDiskFile>? _spare;
 
@@ -29,7 +32,7 @@ internal sealed class SegmentFactory(IDisk disk, string folder, SegmentedLogOpti
             previous is null ? 0 : previousEnd,
             previous?.Salt ?? 0,
             anew);
-        var file = TakeSpare();
+        var file = previous is null ? Prepare(Math.Min(options.SegmentBytes, LongestFirst), zeroed: true) : TakeSpare();
         if (file.Length < SegmentHeader.RecordsBegin + (long)recordBytes)
         {
             file.Allocate(SegmentHeader.RecordsBegin + (long)recordBytes);
@@ -92,14 +95,14 @@ internal sealed class SegmentFactory(IDisk disk, string folder, SegmentedLogOpti
     {
         var spare = _spare;
         _spare = null;
-        return spare is null ? Prepare(zeroed: true) : spare.GetAwaiter().GetResult();
+        return spare is null ? Prepare(options.SegmentBytes, zeroed: true) : spare.GetAwaiter().GetResult();
     }
 
     private IDiskFile PrepareOrReport(bool zeroed)
     {
         try
         {
-            return Prepare(zeroed);
+            return Prepare(options.SegmentBytes, zeroed);
         }
         catch (Exception thrown)
         {
@@ -108,23 +111,23 @@ internal sealed class SegmentFactory(IDisk disk, string folder, SegmentedLogOpti
         }
     }
 
-    private IDiskFile Prepare(bool zeroed)
+    private IDiskFile Prepare(int length, bool zeroed)
     {
         var file = disk.Open(_sparePath, DiskOpen.Create);
-        if (file.Length == options.SegmentBytes)
+        if (file.Length == length)
         {
             return file; // Left by an earlier run. Whatever it holds, no checksum of it fits a new salt.
         }
 
         file.SetLength(0);
-        file.Allocate(options.SegmentBytes);
+        file.Allocate(length);
         if (zeroed)
         {
             // Linux caches a file in pieces as long as the writes that made them, and each later sync goes through a whole piece.
-            var zeros = new byte[Math.Min(options.SegmentBytes, 64 << 10)];
-            for (var at = 0; at < options.SegmentBytes; at += zeros.Length)
+            var zeros = new byte[Math.Min(length, 64 << 10)];
+            for (var at = 0; at < length; at += zeros.Length)
             {
-                file.Write(at, zeros.AsSpan(0, Math.Min(zeros.Length, options.SegmentBytes - at)));
+                file.Write(at, zeros.AsSpan(0, Math.Min(zeros.Length, length - at)));
             }
         }
 

@@ -6,7 +6,7 @@ public sealed record SegmentedLogOptions
     /// <summary>The least size of a segment.</summary>
     public const int MinimumSegmentBytes = 8192;
 
-    /// <summary>The size of a segment file, all of it taken from the disk when it is made: 8 KiB to 1 GiB. Default 64 MiB.</summary>
+    /// <summary>The size of a segment file, all of it taken from the disk when it is made: 8 KiB to 1 GiB. Default 64 MiB. The first may be shorter.</summary>
     public int SegmentBytes { get; init; } = 64 << 20;
 
     /// <summary>How many bytes of recent entries stay in memory for followers and apply. Entries that are not synced stay in any case. Default 16 MiB.</summary>

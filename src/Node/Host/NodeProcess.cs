@@ -6,6 +6,7 @@ using RaftCluster.Node.Faults;
 using RaftCluster.Node.Logging;
 using RaftCluster.Node.Security;
 using RaftCluster.Node.Supervision;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Host;
 
@@ -22,6 +23,7 @@ internal static partial class NodeProcess
             ParentWatch.Start(stop);
         }
 
+        var loading = RowStore.LoadAheadAsync();
         var diagnosis = new NodeDiagnosis(time);
         var levels = new LevelSwitch(options.LogLevel);
         using var logging = NodeLogging.Create(options, time, levels, diagnosis.Log);
@@ -51,6 +53,8 @@ internal static partial class NodeProcess
             }
         }
 
+        // A process that ends while a library initialises may crash, and lose its exit code.
+        await loading;
         if (fault is not null)
         {
             Console.Error.WriteLine($"raftcluster-node: {fault.Message}");

@@ -1,5 +1,6 @@
 using RaftCluster.StateMachine.Leases;
 using RaftCluster.StateMachine.Sites;
+using RaftCluster.StateMachine.Storage.Rocks;
 
 namespace RaftCluster.StateMachine.Storage;
 
@@ -61,6 +62,9 @@ public sealed partial class RowStore : IStateMachine
 
     /// <inheritdoc/>
     public Action? DefinitionsChanged { private get; set; }
+
+    /// <summary>Loads RocksDB's library on another thread, which spares the first <see cref="Open"/> some milliseconds.</summary>
+    public static Task LoadAheadAsync() => Task.Run(RocksLibrary.Load);
 
     /// <summary>Opens the store in a folder, or makes a new one there.</summary>
     /// <param name="folder">The folder, made when it is missing.</param>

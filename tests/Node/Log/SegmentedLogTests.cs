@@ -44,6 +44,25 @@ public sealed class SegmentedLogTests : IDisposable
         Assert.True(await again.SyncAsync(501));
     }
 
+    [Theory]
+    [InlineData(5, 1 << 20)]
+    [InlineData(1, 5 << 20)]
+    public async Task Log_that_outgrows_its_short_first_segment_goes_on_in_a_full_one(int entries, int length)
+    {
+        var options = new SegmentedLogOptions { SegmentBytes = 8 << 20 };
+        await using (var log = Open(options))
+        {
+            for (var i = 0; i < entries; i++)
+            {
+                Assert.True(await log.SyncAsync(log.Append(1, LogEntryKind.Command, new byte[length])));
+            }
+        }
+
+        Assert.Equal([4 << 20, 8 << 20], Directory.GetFiles(_folder.Path, "*.log").Order().Select(file => new FileInfo(file).Length));
+        await using var again = Open(options);
+        Assert.Equal((1, entries), (again.FirstIndex, again.LastIndex));
+    }
+
     [Fact]
     public async Task Entries_already_held_are_skipped_and_never_shorten_the_log()
     {
@@ -198,5 +217,6 @@ public sealed class SegmentedLogTests : IDisposable
         }
     }
 
-    private SegmentedLog Open() => SegmentedLog.Open(_folder.Path, _small, (code, message) => throw new InvalidOperationException($"{code}: {message}"));
+    private SegmentedLog Open(SegmentedLogOptions? options = null) =>
+        SegmentedLog.Open(_folder.Path, options ?? _small, (code, message) => throw new InvalidOperationException($"{code}: {message}"));
 }

@@ -15,6 +15,9 @@ internal static class RocksLibrary
     /// <summary>To be called before anything of <see cref="RocksApi"/>.</summary>
     public static void MakeKnown() => _ = _known.Value;
 
+    /// <summary>Loads it now, if it is there. The first use reports a library that is missing.</summary>
+    public static void Load() => _ = Resolve(RocksApi.Library, typeof(RocksApi).Assembly, path: null);
+
     /// <returns>0 when there is none: the runtime then looks by itself, and says where it looked.</returns>
     private static nint Resolve(string name, Assembly assembly, DllImportSearchPath? path) =>
         name == RocksApi.Library
