@@ -56,7 +56,7 @@ internal ref struct SpanReader(ReadOnlySpan<byte> source, string what)
     public bool Flag(string field)
     {
         var flag = U8(field);
-        Require(flag <= 1, field + " is neither 0 nor 1");
+        Require(flag <= 1, field, "is neither 0 nor 1");
         return flag == 1;
     }
 
@@ -64,7 +64,7 @@ internal ref struct SpanReader(ReadOnlySpan<byte> source, string what)
     public string Text(int most, string field)
     {
         var text = Utf8Slice(U16(field), field);
-        Require(text.Length <= most, field + " is longer than its limit");
+        Require(text.Length <= most, field, "is longer than its limit");
         return Encoding.UTF8.GetString(text);
     }
 
@@ -83,7 +83,7 @@ internal ref struct SpanReader(ReadOnlySpan<byte> source, string what)
     public ReadOnlySpan<byte> Utf8Slice(uint length, string field)
     {
         var slice = Slice(length, field);
-        Require(Utf8.IsValid(slice), field + " is no UTF-8");
+        Require(Utf8.IsValid(slice), field, "is no UTF-8");
         return slice;
     }
 
@@ -99,6 +99,15 @@ internal ref struct SpanReader(ReadOnlySpan<byte> source, string what)
         if (!condition)
         {
             Fail(otherwise);
+        }
+    }
+
+    /// <summary>The message comes in two parts, because joining them for every field that is read would cost more than reading it.</summary>
+    private readonly void Require([DoesNotReturnIf(false)] bool condition, string field, string otherwise)
+    {
+        if (!condition)
+        {
+            Fail($"{field} {otherwise}");
         }
     }
 

@@ -64,14 +64,28 @@ public sealed class HotRowsTests
     }
 
     [Fact]
-    public void Row_that_is_written_once_takes_no_place()
+    public void Row_that_is_written_once_takes_an_empty_place()
     {
         var hot = new HotRows();
         hot.Set(KeyOf(1), new RowMetadata(1, 1, 1), [1]);
-        Assert.False(hot.TryGet(KeyOf(1), out _, out _));
 
-        hot.Set(KeyOf(1), new RowMetadata(2, 1, 2), [2]);
         Assert.True(hot.TryGet(KeyOf(1), out _, out _));
+    }
+
+    [Fact]
+    public void Row_displaces_another_only_when_it_is_written_again()
+    {
+        var hot = new HotRows();
+        for (var key = 1; key <= 200_000; key++)
+        {
+            hot.Set(KeyOf(key), new RowMetadata(key, key, 1), [1]);
+        }
+
+        Assert.All(Enumerable.Range(1, 100), key => Assert.True(hot.TryGet(KeyOf(key), out _, out _)));
+        Assert.False(hot.TryGet(KeyOf(200_000), out _, out _));
+
+        SetOften(hot, 200_000, new RowMetadata(200_001, 200_000, 2), [2]);
+        Assert.True(hot.TryGet(KeyOf(200_000), out _, out _));
     }
 
     private static void SetOften(HotRows hot, int key, RowMetadata held, byte[] record)

@@ -17,6 +17,9 @@ internal sealed class HotRows
     private const int PlacesOfSet = 4;
     private const int Granularity = 64;
 
+    // The tag of an empty place.
+    private const ushort NoRow = 0;
+
     private readonly Place[] _places = new Place[Sets * PlacesOfSet];
 
     // A part of each key's hash. They fit the processor's cache, so a row that is not here costs no look at four others.
@@ -45,7 +48,10 @@ internal sealed class HotRows
         return false;
     }
 
-    /// <summary>Notes what a row is now. A row gets a place when it is written again: copies of rows that never come again cost time and cache.</summary>
+    /// <summary>
+    /// Notes what a row is now. A row takes an empty place at once. It takes another row's place only when it is written again: copies of
+    /// rows that never come again cost time and cache.
+    /// </summary>
     public void Set(ReadOnlySpan<byte> rowKey, in RowMetadata held, ReadOnlySpan<byte> record)
     {
         var at = Find(rowKey, out var hash);
@@ -56,16 +62,17 @@ internal sealed class HotRows
             return;
         }
 
+        at = at >= 0 ? at : Array.IndexOf(_tags, NoRow, SetOf(hash), PlacesOfSet);
         ref var seen = ref _seen[hash % (Sets * PlacesOfSet)];
         if (at < 0 && seen != TagOf(hash))
         {
             // Half of the rivals for a tag's slot leave it alone, or two rows that take turns would keep each other out for ever.
             _chance = (_chance * 1_664_525) + 1_013_904_223;
-            seen = seen == 0 || _chance > int.MaxValue ? TagOf(hash) : seen;
+            seen = seen == NoRow || _chance > int.MaxValue ? TagOf(hash) : seen;
             return;
         }
 
-        at = at >= 0 ? at : Free(SetOf(hash));
+        at = at >= 0 ? at : SetOf(hash) + (_next++ & (PlacesOfSet - 1));
         _tags[at] = TagOf(hash);
         ref var place = ref _places[at];
         if (place.Bytes is null || place.Bytes.Length < length)
@@ -79,26 +86,20 @@ internal sealed class HotRows
     }
 
     /// <summary>Forgets all rows.</summary>
-    public void Clear()
-    {
-        for (var at = 0; at < _places.Length; at++)
-        {
-            _places[at].Length = 0;
-        }
-    }
+    public void Clear() => Array.Clear(_tags);
 
     /// <summary>Forgets a row.</summary>
     public void Remove(ReadOnlySpan<byte> rowKey) => Empty(Find(rowKey, out _));
 
     private static int SetOf(ulong hash) => (int)(hash % Sets) * PlacesOfSet;
 
-    private static ushort TagOf(ulong hash) => (ushort)(hash >> 48);
+    private static ushort TagOf(ulong hash) => (ushort)Math.Max(hash >> 48, NoRow + 1);
 
     private void Empty(int at)
     {
         if (at >= 0)
         {
-            _places[at].Length = 0;
+            _tags[at] = NoRow;
         }
     }
 
@@ -112,27 +113,13 @@ internal sealed class HotRows
         for (var at = set; at < set + PlacesOfSet; at++)
         {
             ref readonly var place = ref _places[at];
-            if (_tags[at] == TagOf(hash) && place.Length > 0 && place.Bytes.AsSpan(0, place.KeyLength).SequenceEqual(rowKey))
+            if (_tags[at] == TagOf(hash) && place.Bytes.AsSpan(0, place.KeyLength).SequenceEqual(rowKey))
             {
                 return at;
             }
         }
 
         return -1;
-    }
-
-    /// <summary>A place of a set for another row: one that is empty, or one after the other in turn.</summary>
-    private int Free(int set)
-    {
-        for (var at = set; at < set + PlacesOfSet; at++)
-        {
-            if (_places[at].Length == 0)
-            {
-                return at;
-            }
-        }
-
-        return set + (_next++ & (PlacesOfSet - 1));
     }
 
     /// <summary>A row's place.</summary>
@@ -143,7 +130,7 @@ internal sealed class HotRows
 
         public int KeyLength;
 
-        /// <summary>Of both; 0 when there is no row.</summary>
+        /// <summary>Of both.</summary>
         public int Length;
 
         public RowMetadata Held;

@@ -24,7 +24,7 @@ public sealed class AllocationTests(ITestOutputHelper output)
     private readonly CancellationToken _cancellation = TestContext.Current.CancellationToken;
 
     [Theory]
-    [InlineData(nameof(Work.Put), 5_100)]
+    [InlineData(nameof(Work.Put), 4_700)]
     [InlineData(nameof(Work.GetLinearizable), 2_850)]
     [InlineData(nameof(Work.GetLocal), 1_360)]
     [InlineData(nameof(Work.GetSession), 1_510)]

@@ -11,19 +11,19 @@ internal static class WriteRow
     private static readonly string[] _ofLeases = ["ttl", "lease"];
 
     /// <summary>Writes a row: the body is its value.</summary>
-    public static async ValueTask PutAsync(Call call)
+    public static ValueTask PutAsync(Call call)
     {
         var problem = TablePath.ReadForWriting(call, out var table);
         byte[] key = [];
         LeaseTerm lease = default;
         problem ??= Routes.ReadKey(call, out key) ?? ReadLease(call, out lease);
-        await (problem is not null ? call.RefuseAsync(problem)
+        return problem is not null ? call.RefuseAsync(problem)
             : TableNames.HasObjects(table) ? PutJsonAsync(call, table, key, lease)
-            : PutValueAsync(call, table, key, lease));
+            : PutValueAsync(call, table, key, lease);
     }
 
     /// <summary>Makes a row and its key: the body is its value.</summary>
-    public static async ValueTask PostAsync(Call call)
+    public static ValueTask PostAsync(Call call)
     {
         LeaseTerm lease = default;
         var problem = TablePath.ReadForWriting(call, out var table)
@@ -31,9 +31,9 @@ internal static class WriteRow
             ?? (call.Terms.Condition is { } header
                 ? Problem.Malformed(header, $"{header} is about a row that may be there; this one is new")
                 : null);
-        await (problem is not null ? call.RefuseAsync(problem)
+        return problem is not null ? call.RefuseAsync(problem)
             : TableNames.HasObjects(table) ? PostJsonAsync(call, table, lease)
-            : PostValueAsync(call, table, lease));
+            : PostValueAsync(call, table, lease);
     }
 
     /// <summary>Merges the body into a row.</summary>
