@@ -20,6 +20,11 @@ internal sealed class PairsRun(PairsOptions options)
     /// <returns>The process's exit code.</returns>
     public async Task<int> MeasureAsync(CancellationToken stop)
     {
+        if (!OperatingSystem.IsLinux())
+        {
+            throw new IOException("pairs reads processor time from /proc, so it needs Linux");
+        }
+
         Console.WriteLine("| What | Pairs | Now | Before | Ratio | 95 % interval |");
         Console.WriteLine("|---|--:|--:|--:|--:|--:|");
         foreach (var work in options.Works)
@@ -98,7 +103,7 @@ internal sealed class PairsRun(PairsOptions options)
 
     private async Task<Cost[]> CostsAsync(RaftServers[] clusters, Work work, CancellationToken stop)
     {
-        // Each is some tenths of a second.
+        // Requests of each client in a turn, which so lasts some tenths of a second.
         var each = work == Work.Transaction ? 3 : 48;
         foreach (var cluster in clusters)
         {

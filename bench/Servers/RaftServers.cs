@@ -165,10 +165,13 @@ internal sealed class RaftServers(string program, string folder, params string[]
     /// <summary>The bytes that all nodes have allocated on their managed heaps.</summary>
     public async Task<double> AllocatedAsync(CancellationToken stop)
     {
-        var pages = await Task.WhenAll(_nodes.Select(node => _http.GetStringAsync(new Uri($"http://{node}/metrics"), stop)));
-        return pages
-            .Select(page => page.Split('\n').Single(line => line.StartsWith("raftcluster_runtime_allocated_bytes_total", StringComparison.Ordinal)))
-            .Sum(line => double.Parse(line.Split(' ')[^1], CultureInfo.InvariantCulture));
+        var lines = await Task.WhenAll(_nodes.Select(node => Until.AnsweredAsync(
+            $"{node} reports its allocations",
+            _processes,
+            async () => (await _http.GetStringAsync(new Uri($"http://{node}/metrics"), stop))
+                .Split('\n').FirstOrDefault(line => line.StartsWith("raftcluster_runtime_allocated_bytes_total", StringComparison.Ordinal)),
+            stop)));
+        return lines.Sum(line => double.Parse(line.Split(' ')[^1], CultureInfo.InvariantCulture));
     }
 
     /// <summary>Kills a node.</summary>
