@@ -9,8 +9,8 @@ namespace RaftCluster.Node.Consensus.Log;
 internal sealed class SegmentFactory(IDisk disk, string folder, SegmentedLogOptions options, Func<ulong> salts, Action<Exception> failed)
     : IDisposable
 {
-    /// <summary>A new node waits until its first segment is zeroed and synced, so that one is short. Later ones are made in the background.</summary>
-    private const int LongestFirst = 4 << 20;
+    /// <summary>A new node waits until its first segment is zeroed and synced, so that one is short.</summary>
+    private readonly int _firstBytes = Math.Max(options.SegmentBytes / 8, SegmentedLogOptions.MinimumSegmentBytes);
 
     private readonly string _sparePath = Path.Combine(folder, LogFolder.Spare);
     private Task<IDiskFile>? _spare;
@@ -32,7 +32,7 @@ internal sealed class SegmentFactory(IDisk disk, string folder, SegmentedLogOpti
             previous is null ? 0 : previousEnd,
             previous?.Salt ?? 0,
             anew);
-        var file = previous is null ? Prepare(Math.Min(options.SegmentBytes, LongestFirst), zeroed: true) : TakeSpare();
+        var file = previous is null ? Prepare(_firstBytes, zeroed: true) : TakeSpare();
         if (file.Length < SegmentHeader.RecordsBegin + (long)recordBytes)
         {
             file.Allocate(SegmentHeader.RecordsBegin + (long)recordBytes);

@@ -45,11 +45,11 @@ public sealed class SegmentedLogTests : IDisposable
     }
 
     [Theory]
-    [InlineData(5, 1 << 20)]
-    [InlineData(1, 5 << 20)]
+    [InlineData(5, 32 << 10)]
+    [InlineData(1, 160 << 10)]
     public async Task Log_that_outgrows_its_short_first_segment_goes_on_in_a_full_one(int entries, int length)
     {
-        var options = new SegmentedLogOptions { SegmentBytes = 8 << 20 };
+        var options = new SegmentedLogOptions { SegmentBytes = 1 << 20 };
         await using (var log = Open(options))
         {
             for (var i = 0; i < entries; i++)
@@ -58,7 +58,7 @@ public sealed class SegmentedLogTests : IDisposable
             }
         }
 
-        Assert.Equal([4 << 20, 8 << 20], Directory.GetFiles(_folder.Path, "*.log").Order().Select(file => new FileInfo(file).Length));
+        Assert.Equal([128 << 10, 1 << 20], Directory.GetFiles(_folder.Path, "*.log").Order().Select(file => new FileInfo(file).Length));
         await using var again = Open(options);
         Assert.Equal((1, entries), (again.FirstIndex, again.LastIndex));
     }
