@@ -24,7 +24,7 @@ internal sealed class Ballots(RaftNode raft, Candidacy candidacy, LeaderContact 
     private async ValueTask<VoteReply> AnswerBeforeAsync(string candidate, VoteRequest vote, CancellationToken token)
     {
         ForgetSilentLeader();
-        var would = await raft.OnPreVoteAsync(candidate, vote.Term, vote.LastIndex, vote.LastTerm, token).ConfigureAwait(false);
+        var would = await raft.OnPreVoteAsync(candidate, vote.LastIndex, vote.LastTerm, token).ConfigureAwait(false);
         if (would.Value == PreVoteResult.Accepted)
         {
             candidacy.HoldBack(Election.Step(options.ElectionTimeout) * 2);

@@ -166,10 +166,12 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
         return await VoteAsync(VoterId(candidate), term, lastIndex, lastTerm, 0, token).ConfigureAwait(false);
     }
 
-    /// <summary>A follower, who is named, asks whether it would get this node's vote in the term after <paramref name="term"/>.</summary>
-    public ValueTask<Result<PreVoteResult>> OnPreVoteAsync(
-        string candidate, long term, long lastIndex, long lastTerm, CancellationToken token) =>
-        PreVoteAsync(VoterId(candidate), term + 1, lastIndex, lastTerm, 0, token);
+    /// <summary>
+    /// A follower, who is named, asks whether it would get this node's vote. Its term does not count: the library learns no term from a
+    /// refused pre-vote, so the only node whose log can win might be refused for ever. It learns this node's term from the vote that follows.
+    /// </summary>
+    public ValueTask<Result<PreVoteResult>> OnPreVoteAsync(string candidate, long lastIndex, long lastTerm, CancellationToken token) =>
+        PreVoteAsync(VoterId(candidate), nextTerm: long.MaxValue, lastIndex, lastTerm, 0, token);
 
     /// <summary>Forgets when a leader was last heard of: the next candidate is judged by its log and term alone.</summary>
     public void ForgetLeader() => ElectionControl.ForgetLeader(this);

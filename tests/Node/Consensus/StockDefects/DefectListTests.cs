@@ -6,7 +6,7 @@ namespace RaftCluster.Tests.Node.Consensus.StockDefects;
 /// <summary>Each of the library's defects is held by a test of ours and one of the library's, and the list names both.</summary>
 public sealed partial class DefectListTests
 {
-    private const int Defects = 11;
+    private const int Defects = 12;
 
     private static readonly string[] _tests =
     [
