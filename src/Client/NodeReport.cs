@@ -45,6 +45,9 @@ public sealed record NodeReport
     /// <summary>How far back its history reaches.</summary>
     public HistoryInfo? History { get; init; }
 
+    /// <summary>The time of the cluster's first write; null if it knows none.</summary>
+    public DateTimeOffset? FirstWriteAt { get; init; }
+
     /// <summary>Its copy of the tables without a leader; null when there is no such table.</summary>
     public CopiesInfo? Copies { get; init; }
 

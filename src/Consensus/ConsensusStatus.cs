@@ -95,6 +95,9 @@ public sealed record ConsensusStatus(
     /// <summary>The first index of its log: what is before it is in its rows alone.</summary>
     public long FirstIndex { get; init; } = 1;
 
+    /// <summary>The time of its history's first write, in µs since 1970; 0 if it knows none.</summary>
+    public long FirstWriteTime { get; init; }
+
     /// <summary>Up to which version entries are proposed.</summary>
     public int StateVersion { get; init; }
 

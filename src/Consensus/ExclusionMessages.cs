@@ -14,6 +14,11 @@ internal static class ExclusionMessages
         + "older data, stop all nodes and run raftctl recover on a folder that has it; to keep the newer, empty the "
         + "older folders (docs/backup.md)";
 
+    /// <summary>The words for a leader that has no writes, or another first one, than one of its members.</summary>
+    public static string LeaderLacksWrites(string leader, string member) =>
+        $"{member} has committed writes that {leader} lacks. If {leader} stays the leader, "
+        + TwoHistories(leader, member);
+
     /// <summary>The words for a node that is no member by a committed configuration.</summary>
     public static string RemovalOf(string node, ConfigurationAt committed) =>
         $"{node} was removed from the cluster: by entry {committed.Index} the members are {committed.Configuration}";

@@ -19,6 +19,7 @@ public sealed class DoctorTests
         { "no leader", "leader", "Critical", "no reachable node leads" },
         { "other leader", "leader", "Warning", "does not know n1 as the leader, but n9" },
         { "diverged", "replicas", "Critical", "at revision 40 the state hashes differ" },
+        { "began anew", "replicas", "Critical", "n3 has the history that began at" },
         { "clock", "clock", "Warning", "n1's and n3's are 4 s apart" },
         { "clock far", "clock", "Critical", "40 s apart" },
         { "version", "version", "Warning", "n3: 0.9.0, protocol 3" },
@@ -41,6 +42,7 @@ public sealed class DoctorTests
         { "clock source", "clock source", "Note", "hpet" },
         { "no backups", "backup", "Warning", "the backups in /backups fail: no room" },
         { "copies", "copies", "Warning", "is incomplete" },
+        { "copies", "copies", "Critical", "7 partitions of carts have no majority" },
         { "copies", "copies", "Warning", "5 rows wait for n1" },
     };
 
@@ -196,8 +198,14 @@ public sealed class DoctorTests
             Node = id,
             Version = ill == "version" && third ? "0.9.0" : "0.1.0",
             Protocol = 3,
-            Copies = ill == "copies" && third ? new CopiesInfo(1, 1000, [new CopyPeerInfo("n1", 5, 100_000)]) : null,
+            Copies = ill == "copies" && third
+                ? new CopiesInfo(1, 1000, [new CopyPeerInfo("n1", 5, 100_000)])
+                {
+                    Placed = [new PlacedInfo("carts", 0, false, []) { Unavailable = 7 }],
+                }
+                : null,
             Now = _now,
+            FirstWriteAt = _now.AddDays(ill == "began anew" && third ? -9 : -1),
             ClockSource = ill == "clock source" && third ? "hpet" : "tsc",
             Sync = ill switch
             {

@@ -103,8 +103,10 @@ public sealed class RecoverTests : ClusterTests
         Assert.Contains("stop every node of the cluster first; nothing was changed", refused.Error, StringComparison.Ordinal);
     }
 
-    [Fact]
-    public async Task A_survivor_keeps_its_log_beside_a_majority_that_began_anew()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_survivor_keeps_its_log_beside_a_majority_that_began_anew(bool hasWritten)
     {
         var survivor = await Cluster.LeaderAsync();
         var wiped = Cluster.Others(survivor).ToArray();
@@ -117,16 +119,25 @@ public sealed class RecoverTests : ClusterTests
         }
 
         await Task.WhenAll(wiped.Select(node => node.ReadyAsync()));
-        await Eventually.HoldsAsync(
-            "a write", Bound, async () => (await wiped[0].Client.PutAsync("new", "v")).Status < 300);
+        if (hasWritten)
+        {
+            await Eventually.HoldsAsync(
+                "a write", Bound, async () => (await wiped[0].Client.PutAsync("new", "v")).Status < 300);
+        }
+
         foreach (var node in wiped)
         {
-            // Each has then applied its history's first write.
-            await Eventually.HoldsAsync("a read", Bound, async () => (await node.Client.GetAsync("new")).Status == 200);
+            // Each has then applied all that its history has.
+            await Eventually.HoldsAsync(
+                "a read", Bound, async () => (await node.Client.GetAsync("new")).Status == (hasWritten ? 200 : 404));
         }
 
         survivor.Start();
-        await survivor.SaysAsync("have different histories");
+        await await Task.WhenAny(wiped.Select(node => node.SaysAsync("have different histories")));
+        await Eventually.HoldsAsync(
+            "the doctor's finding", Bound,
+            async () => (await RaftctlRun.OfAsync(Cluster.Nodes, ["doctor"])).Out
+                .Contains("began anew", StringComparison.Ordinal));
         await TestCluster.KillAsync(Cluster.Nodes);
 
         (await RecoverAsync(survivor.Settings.Data, "--i-accept-data-loss")).Succeeds();

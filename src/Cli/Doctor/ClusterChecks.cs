@@ -8,7 +8,8 @@ internal static class ClusterChecks
 {
     internal static IEnumerable<Finding> Of(IReadOnlyList<Patient> patients) =>
     [
-        .. Quorum(patients), .. Leader(patients), .. Replicas(patients), .. Clocks(patients), .. Versions(patients), .. Settings(patients),
+        .. Quorum(patients), .. Leader(patients), .. TwoHistories(patients) is { } two ? [two] : Replicas(patients),
+        .. Clocks(patients), .. Versions(patients), .. Settings(patients),
     ];
 
     private static IEnumerable<Finding> Quorum(IReadOnlyList<Patient> patients)
@@ -96,6 +97,34 @@ internal static class ClusterChecks
                 Severity.Warning, check, other.Name, $"does not know {leader.Node} as the leader, but {other.View.Status!.Leader?.Id ?? "nobody"}",
                 "When that stays so, it can't be reached by the leader: see its peer address and what is in between.");
         }
+    }
+
+    /// <summary>It replaces the comparison of replicas, whose advice would destroy the older history.</summary>
+    private static Finding? TwoHistories(IReadOnlyList<Patient> patients)
+    {
+        var written = patients.Where(patient => patient.Report?.FirstWriteAt is not null)
+            .OrderBy(patient => patient.Report!.FirstWriteAt).ToList();
+        if (written is not [var oldest, ..])
+        {
+            return null;
+        }
+
+        var began = oldest.Report!.FirstWriteAt;
+        var other = written.Find(patient => patient.Report!.FirstWriteAt != began)
+            ?? patients.FirstOrDefault(LeadsWithoutWrites);
+        return other is null
+            ? null
+            : new Finding(
+                Severity.Critical, "replicas", null,
+                $"{oldest.Name} has the history that began at {began:u}, and {other.Name} has another: "
+                + "a majority began anew with empty folders",
+                $"To keep the older data, stop all nodes and run 'raftctl recover' on {oldest.Name}'s folder. "
+                + "To keep the newer, empty the older folders.");
+
+        // A leader that has applied its whole log would know the write.
+        bool LeadsWithoutWrites(Patient patient) =>
+            patient is { View.Status: { Role: "leader", Revision: 0 } own, Report.FirstWriteAt: null }
+            && own.AppliedIndex == own.LastIndex && oldest.View.Status!.Leader is null;
     }
 
     private static IEnumerable<Finding> Replicas(IReadOnlyList<Patient> patients)

@@ -44,6 +44,16 @@ internal static class CopyChecks
     private static IEnumerable<Finding> Of(Patient leader, PlacedInfo table)
     {
         var look = $"See 'raftctl table placement {table.Table}'.";
+        if (table.Unavailable > 0)
+        {
+            yield return new Finding(
+                Severity.Critical, Check, leader.Name,
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"{table.Unavailable} partitions of {table.Table} have no majority of their holders"),
+                "Start the members that are away: until then, requests for those rows that need a majority fail.");
+        }
+
         foreach (var warning in table.Warnings)
         {
             yield return new Finding(Severity.Warning, Check, leader.Name, $"{table.Table}: {warning}", look);

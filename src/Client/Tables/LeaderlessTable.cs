@@ -146,7 +146,11 @@ public sealed record CopiesInfo(int Incomplete, double CompareEveryMs, IReadOnly
 /// <param name="Unsettled">The partitions that move, or wait to.</param>
 /// <param name="Paused">Whether no moves begin.</param>
 /// <param name="Warnings">What an operator should know, each with its cause.</param>
-public sealed record PlacedInfo(string Table, int Unsettled, bool Paused, IReadOnlyList<string> Warnings);
+public sealed record PlacedInfo(string Table, int Unsettled, bool Paused, IReadOnlyList<string> Warnings)
+{
+    /// <summary>The partitions of which the leader hears no majority of the holders.</summary>
+    public int Unavailable { get; init; }
+}
 
 /// <summary>Another voter's copy, as a node sees it.</summary>
 /// <param name="Node">The voter.</param>

@@ -33,7 +33,8 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
             () => configurations.Newest(log).Index,
             (index, message) => Core!.Configurations.ToldRemoved(index, message))
         {
-            Lineage = () => new Lineage(storage.FirstWrite.Time, rows.Applied.Time),
+            Lineage = () => storage.FirstWrite.LineageAt(rows.Applied),
+            LacksWritesOf = other => storage.FirstWrite.IsMissing(other, rows.Applied),
             Inherit = sender => storage.FirstWrite.Inherit(sender.Began),
         };
         var core = Core = new RaftCore(
@@ -71,7 +72,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
         Copies = new VoterCopies(options, core.Callers, core.Peers, core.Rebuild, core.Membership);
         Report = new StatusReport(
             options, log, votes, progress, configurations, core.Peers, core.Known, core.Proposer, core.Elector,
-            core.Contact, core.States, receiver, core.Rebuild, time);
+            core.Contact, core.States, receiver, core.Rebuild, storage.FirstWrite, time);
         _service = new PeerService(options, core, receiver, Report, Copies, time);
         Server = new PeerServer(identity, core.Callers, clocks, options, logger);
         raft.LeaderChanged += (_, leader) =>

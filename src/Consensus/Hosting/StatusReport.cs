@@ -23,6 +23,7 @@ internal sealed class StatusReport(
     StateComparison states,
     SnapshotReceiver receiver,
     Rebuild rebuild,
+    FirstWrite firstWrite,
     TimeProvider time)
 {
     private string? _ledBy;
@@ -51,6 +52,7 @@ internal sealed class StatusReport(
                 ConfigurationTerm = configuration.Term,
                 IsConfigurationCommitted = configuration.Index <= progress.Committed,
                 FirstIndex = log.FirstIndex,
+                FirstWriteTime = firstWrite.Time,
                 RebuildReason = rebuild.Reason,
                 IsNew = rebuild.IsNew,
                 StateVersion = options.StateVersionOf(configuration.Configuration),

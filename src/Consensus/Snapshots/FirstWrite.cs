@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.IO.Hashing;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
+using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Snapshots;
@@ -18,13 +19,14 @@ internal sealed class FirstWrite
     private readonly Lock _gate = new();
     private readonly IDisk _disk;
     private readonly string _path;
+    private readonly IRaftLog _log;
     private volatile Noted _noted = new(0, 0, 0);
 
     /// <summary>Reads it, and removes one that is not of this log.</summary>
     /// <exception cref="DiskException">The disk failed.</exception>
     public FirstWrite(IDisk disk, string data, IRaftLog log)
     {
-        (_disk, _path) = (disk, Path.Combine(data, FileName));
+        (_disk, _path, _log) = (disk, Path.Combine(data, FileName), log);
         if (SmallFile.Read(disk, _path) is not { } bytes)
         {
             return;
@@ -45,6 +47,38 @@ internal sealed class FirstWrite
 
     /// <summary>Its time; 0 if it is not known.</summary>
     public long Time => _noted.Time;
+
+    /// <summary>What a node whose rows are at this position knows of its history.</summary>
+    public Lineage LineageAt(AppliedPosition applied) => _noted switch
+    {
+        { Term: > 0 } noted => new Lineage(noted.Time, applied.Time, noted.Index - 1),
+        { Time: 0 } when applied.Time == 0 => new Lineage(0, 0, applied.Index),
+        var noted => new Lineage(noted.Time, applied.Time),
+    };
+
+    /// <summary>
+    /// Whether another node has committed writes that this node's log lacks. A rightful leader has every committed
+    /// entry, also before it knows that they are committed.
+    /// </summary>
+    /// <param name="other">What the other node knows.</param>
+    /// <param name="applied">Where this node's rows are.</param>
+    public bool IsMissing(Lineage other, AppliedPosition applied)
+    {
+        if (!other.HasWrites || LineageAt(applied).HasWrites)
+        {
+            return false;
+        }
+
+        for (var index = Math.Max(applied.Index + 1, _log.FirstIndex); index <= _log.LastIndex; index++)
+        {
+            if (_log.Read(index, index, maximumBytes: 0) is [{ Kind: LogEntryKind.Command, Payload: var entry }])
+            {
+                return new Lineage(EntryCodec.ReadHeader(entry.Span).Time, 0).Contradicts(other);
+            }
+        }
+
+        return true;
+    }
 
     /// <summary>The first write was applied, and left the rows at this position.</summary>
     public void Note(AppliedPosition position)

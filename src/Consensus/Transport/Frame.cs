@@ -98,7 +98,7 @@ internal static class Frame
     {
         var from = Encoding.UTF8.GetBytes(hello.From);
         var to = Encoding.UTF8.GetBytes(hello.To);
-        var length = 4 + 2 + 8 + 1 + 8 + 1 + from.Length + 1 + to.Length + 8 + 2 + 2 + 16;
+        var length = 4 + 2 + 8 + 1 + 8 + 1 + from.Length + 1 + to.Length + 8 + 2 + 2 + 24;
         var frame = Head(FrameKind.Hello, length, out var body);
         BinaryPrimitives.WriteUInt32LittleEndian(body, Magic);
         BinaryPrimitives.WriteUInt16LittleEndian(body[4..], hello.Protocols.Highest);
@@ -115,6 +115,7 @@ internal static class Frame
         BinaryPrimitives.WriteUInt16LittleEndian(rest[10..], checked((ushort)hello.StateVersion));
         BinaryPrimitives.WriteInt64LittleEndian(rest[12..], hello.Lineage.Began);
         BinaryPrimitives.WriteInt64LittleEndian(rest[20..], hello.Lineage.Reached);
+        BinaryPrimitives.WriteInt64LittleEndian(rest[28..], hello.Lineage.Unwritten);
         return frame;
     }
 
@@ -170,7 +171,10 @@ internal static class Frame
 
     public static byte[] Welcome(in WelcomeBody welcome) => Numbers(
         FrameKind.Welcome,
-        [welcome.Clock, welcome.Protocol, welcome.StateVersion, welcome.Lineage.Began, welcome.Lineage.Reached]);
+        [
+            welcome.Clock, welcome.Protocol, welcome.StateVersion,
+            welcome.Lineage.Began, welcome.Lineage.Reached, welcome.Lineage.Unwritten,
+        ]);
 
     public static WelcomeBody ReadWelcome(ReadOnlySpan<byte> body)
     {
@@ -367,7 +371,7 @@ internal static class Frame
 
     /// <summary>Protocol 7 and those before state none.</summary>
     private static Lineage ReadLineage(ref FrameReader reader) =>
-        reader.Remaining >= 16 ? new Lineage(reader.Int64(), reader.Int64()) : default;
+        reader.Remaining >= 24 ? new Lineage(reader.Int64(), reader.Int64(), reader.Int64()) : default;
 
     private static byte[] Head(FrameKind kind, int bodyLength, out Span<byte> body)
     {

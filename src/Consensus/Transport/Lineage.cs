@@ -6,10 +6,21 @@ namespace RaftCluster.Node.Consensus.Transport;
 /// </summary>
 /// <param name="Began">The time of the history's first write; 0 if the node does not know it.</param>
 /// <param name="Reached">The time of the last write that the node knows to be committed; 0 for none.</param>
-internal readonly record struct Lineage(long Began, long Reached)
+/// <param name="Unwritten">
+/// How many committed entries precede the first write: exactly so many if the node knows that write, and at least so
+/// many if it knows no write. Otherwise 0.
+/// </param>
+internal readonly record struct Lineage(long Began, long Reached, long Unwritten = 0)
 {
+    /// <summary>Whether the node knows of a committed write.</summary>
+    public bool HasWrites => Began > 0 || Reached > 0;
+
     /// <summary>Whether the two can't be of one history.</summary>
-    public bool Contradicts(Lineage other) => Precedes(other) || other.Precedes(this);
+    public bool Contradicts(Lineage other) =>
+        Precedes(other) || other.Precedes(this) || LacksFirstWriteOf(other) || other.LacksFirstWriteOf(this);
 
     private bool Precedes(Lineage other) => (Began > 0 ? Began : Reached) is > 0 and var time && time < other.Began;
+
+    private bool LacksFirstWriteOf(Lineage other) =>
+        !HasWrites && other is { Began: > 0, Unwritten: > 0 } && Unwritten > other.Unwritten;
 }

@@ -75,6 +75,7 @@ internal sealed partial class PeerConnection(
                     expiry.Token.ThrowIfCancellationRequested();
                 }
 
+                RefuseToOverwrite(socket.Lineage);
                 sent = true;
                 await socket.SendAsync(frame, expiry.Token).ConfigureAwait(false);
                 PeerTraffic.Sent.Add(frame.Length);
@@ -314,6 +315,27 @@ internal sealed partial class PeerConnection(
         {
             // The link is being closed.
         }
+    }
+
+    /// <summary>
+    /// Only leaders use these channels. One that lacks a committed write is deposed, or leads another history. Indexes
+    /// and terms repeat in that one, so the other node could not see it in the entries.
+    /// </summary>
+    private void RefuseToOverwrite(Lineage other)
+    {
+        if (channel is not (PeerChannel.Entries or PeerChannel.Snapshots) || !identity.LacksWritesOf(other))
+        {
+            return;
+        }
+
+        var reason = ExclusionMessages.LeaderLacksWrites(identity.NodeId, to.Id);
+        if (reason != _lastRefusal)
+        {
+            Log.Refused(logger, to.Id, to.Peer.ToString(), reason);
+            _lastRefusal = reason;
+        }
+
+        throw new PeerUnavailableException(reason);
     }
 
     private void Close() => Interlocked.Exchange(ref _socket, null)?.Dispose();

@@ -14,6 +14,9 @@ internal readonly record struct PeerIdentity(
     /// <summary>What it knows of its history.</summary>
     public Func<Lineage> Lineage { get; init; } = static () => default;
 
+    /// <summary>Whether its log lacks the first write of a node with that history.</summary>
+    public Func<Lineage, bool> LacksWritesOf { get; init; } = static _ => false;
+
     /// <summary>Told the history of a node whose snapshot is about to be installed.</summary>
     public Action<Lineage>? Inherit { get; init; }
 }

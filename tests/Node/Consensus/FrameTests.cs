@@ -56,15 +56,15 @@ public sealed class FrameTests
     {
         var hello = new Frame.HelloBody(
             new ProtocolRange(4, 5), 0xFEED_BEEF, PeerChannel.Votes, 1_795_000_000_000, "n1", "n22", 1L << 40, 3,
-            new Lineage(7, 9));
+            new Lineage(7, 9, 2));
         Assert.Equal(hello, Frame.ReadHello(Frame.Hello(hello).AsSpan(Frame.HeadLength)));
-        var welcome = new Frame.WelcomeBody(1_795_000_000_000, 4, 3, new Lineage(7, 9));
+        var welcome = new Frame.WelcomeBody(1_795_000_000_000, 4, 3, new Lineage(7, 9, 2));
         Assert.Equal(welcome, Frame.ReadWelcome(Frame.Welcome(welcome).AsSpan(Frame.HeadLength)));
 
         // Protocol 7 states no lineage.
-        var older = Frame.ReadHello(Frame.Hello(hello).AsSpan()[Frame.HeadLength..^16]);
+        var older = Frame.ReadHello(Frame.Hello(hello).AsSpan()[Frame.HeadLength..^24]);
         Assert.Equal(hello with { Lineage = default }, older);
-        Assert.Equal(default, Frame.ReadWelcome(Frame.Welcome(welcome).AsSpan()[Frame.HeadLength..^16]).Lineage);
+        Assert.Equal(default, Frame.ReadWelcome(Frame.Welcome(welcome).AsSpan()[Frame.HeadLength..^24]).Lineage);
 
         // What a later version adds comes behind.
         Assert.Equal(hello, Frame.ReadHello([.. Frame.Hello(hello).AsSpan(Frame.HeadLength), 1, 2, 3]));

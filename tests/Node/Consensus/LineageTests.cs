@@ -19,4 +19,14 @@ public sealed class LineageTests
         var (own, other) = (new Lineage(50, 70), new Lineage(began, reached));
         Assert.Equal((contradicts, contradicts), (own.Contradicts(other), other.Contradicts(own)));
     }
+
+    [Theory]
+    [InlineData(2, 2, false)] // It lags.
+    [InlineData(2, 3, true)]
+    [InlineData(0, 3, false)] // The first write came in a snapshot, so its index is unknown.
+    public void No_write_at_the_first_writes_index_contradicts(long before, long unwritten, bool contradicts)
+    {
+        var (own, other) = (new Lineage(50, 70, before), new Lineage(0, 0, unwritten));
+        Assert.Equal((contradicts, contradicts), (own.Contradicts(other), other.Contradicts(own)));
+    }
 }

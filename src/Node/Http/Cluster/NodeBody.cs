@@ -19,6 +19,8 @@ internal sealed record NodeBody(
     [Described("How long the log's syncs took. Each write waits for one.")][property: JsonIgnore(Condition = Never)] LatencyBody? Sync,
     PeerBody[] Peers,
     HistoryBody History,
+    [Described("The time of the cluster's first write, if it knows one. Different times mean two histories.")]
+    DateTimeOffset? FirstWriteAt,
     [Described("The copy of the tables without a leader, if there are any.")] OwnCopyBody? Copies,
     [Described("The certificate that it shows; null without TLS.")][property: JsonIgnore(Condition = Never)] CertificateBody? Certificate,
     decimal ElectionTimeoutMs,
@@ -39,7 +41,8 @@ internal sealed record OwnCopyBody(int Incomplete, double CompareEveryMs, CopyPe
     [Described("On the leader: how each placed table stands.")] PlacedBody[] Placed);
 
 internal sealed record PlacedBody(
-    string Table, [Described("The partitions that move, or wait to.")] int Unsettled, bool Paused, string[] Warnings);
+    string Table, [Described("The partitions that move, or wait to.")] int Unsettled, bool Paused, string[] Warnings,
+    [Described("The partitions of which the leader hears no majority of the holders.")] int Unavailable);
 
 internal sealed record CopyPeerBody(string Node, int Hints, double ComparedAgoMs);
 

@@ -48,8 +48,8 @@ internal static class NodeView
 
     private static NodeBody Read(HttpServices api)
     {
-        var (options, history) = (api.Options, KeptHistory.Of(api));
-        var peers = api.Consensus.Status.Members.Where(member => member.Member.Id != options.Node);
+        var (options, history, status) = (api.Options, KeptHistory.Of(api), api.Consensus.Status);
+        var peers = status.Members.Where(member => member.Member.Id != options.Node);
         return new(
             options.Node, Product.Version, ProtocolRange.Newest,
             RuntimeInformation.FrameworkDescription, RuntimeInformation.OSDescription, Environment.ProcessorCount,
@@ -57,6 +57,9 @@ internal static class NodeView
             Sync: LatencyBody.Of(api.Diagnosis.Syncs.Read()),
             Peers: [.. peers.Select(peer => new PeerBody(peer.Member.Id, LatencyBody.Of(peer.RoundTrips?.Read())))],
             History: new(history.Oldest, history.Newest, history.OldestAt),
+            FirstWriteAt: status.FirstWriteTime > 0
+                ? DateTimeOffset.UnixEpoch.AddTicks(status.FirstWriteTime * TimeSpan.TicksPerMicrosecond)
+                : null,
             Copies: ReadCopy(api),
             Certificate: options.Security.Certificates?.Own is { } own ? new(own.Subject, own.NotBefore.ToUniversalTime(), own.NotAfter.ToUniversalTime()) : null,
             ElectionTimeoutMs: LatencyBody.Milliseconds(options.ElectionTimeout),
@@ -75,5 +78,15 @@ internal static class NodeView
                 peer.Node, waiting.GetValueOrDefault(peer.Node), Math.Round(peer.Age.TotalMilliseconds)))],
         [.. node.Tables.Placed.Where(_ => api.Consensus.Leadership.Role == RaftCluster.Node.Consensus.Role.Leader)
             .Select(node.Placement.Report).OfType<RaftCluster.Node.Leaderless.PlacementReport>()
-            .Select(one => new PlacedBody(one.Table.Name, one.Moving + one.Waiting, one.IsPaused, [.. one.Warnings]))]);
+            .Select(one => new PlacedBody(
+                one.Table.Name, one.Moving + one.Waiting, one.IsPaused, [.. one.Warnings],
+                one.CountUnavailable(Heard(api))))]);
+
+    /// <summary>This node, and the members that answered it within five election timeouts.</summary>
+    private static HashSet<string> Heard(HttpServices api) =>
+    [
+        api.Options.Node,
+        .. api.Consensus.Status.Members
+            .Where(member => member.LastContact < 5 * api.Options.ElectionTimeout).Select(member => member.Member.Id),
+    ];
 }

@@ -29,6 +29,15 @@ internal sealed record PlacementReport(
     /// <summary>Whether nothing moves, and nothing is left to move.</summary>
     public bool IsSettled => Moving + Waiting == 0;
 
+    /// <summary>How many partitions have no majority among these members. One that moves needs two.</summary>
+    public int CountUnavailable(IReadOnlySet<string> heard)
+    {
+        return Layout.Partitions.Count(one => LacksMajority(one.Holders) || (one.IsMoving && LacksMajority(one.Next)));
+
+        bool LacksMajority(ImmutableArray<Disk> holders) =>
+            2 * holders.Count(disk => heard.Contains(disk.Node)) <= holders.Length;
+    }
+
     /// <summary>Makes one from the log alone.</summary>
     public static PlacementReport Of(
         Table table, TableLayout layout, PlacementSettings settings, ImmutableArray<string> nodes, int epoch)
