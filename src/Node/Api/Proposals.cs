@@ -64,6 +64,7 @@ internal static class Proposals
             var tooLarge = change.RemovesMany || change.PutsOnLease
                 ? node.MemoryForWrites.Refuse(node.Store, plan.Transaction.Span)
                 : null;
+            tooLarge ??= change.FreesHistory ? null : node.LongKeys.Refuse(node, plan.Transaction.Span);
             if (!change.FreesHistory
                 && (tooLarge ?? RoomForWrites.Refuse(node, plan.Transaction.Span, change.RemovesMany)) is { } full)
             {

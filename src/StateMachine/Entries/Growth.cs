@@ -31,6 +31,33 @@ public static class Growth
         }
     }
 
+    /// <summary>The bytes of the keys that a transaction may write, and that are too long for a table.</summary>
+    /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
+    public static long BytesOfLongKeys(ReadOnlySpan<byte> transaction)
+    {
+        if (transaction.Length <= FieldLimits.MaximumKeyLength)
+        {
+            return 0;
+        }
+
+        var reader = new SpanReader(transaction[EntryCodec.LengthPrefix..], "transaction");
+        switch (EntryCodec.ReadKind(ref reader))
+        {
+            case CommandKind.Put:
+                return IfLong(EntryReader.ReadCommand(ref reader, CommandKind.Put, frame: null).Key.Length);
+            case CommandKind.Transaction:
+                var read = TransactionCodec.Read(ref reader);
+                return All(read.Then.Concat(read.Else))
+                    .Where(static operation => operation is not Operation.Choose && operation.Grows)
+                    .SelectMany(static operation => operation.Touches())
+                    .Sum(static keys => IfLong(keys.Start.Length));
+            default:
+                return 0;
+        }
+
+        static long IfLong(int length) => length > FieldLimits.MaximumKeyLength ? length : 0;
+    }
+
     /// <summary>
     /// Whether a transaction has enough operations to replace so many bytes, were its rows the largest.
     /// </summary>

@@ -99,6 +99,9 @@ public interface IStateMachine : IDisposable
     /// </summary>
     long WorkingRoom => 0;
 
+    /// <summary>The memory that its files' indexes, filters and bounds take beside the cache. Not cheap.</summary>
+    long MemoryOfFiles => 0;
+
     /// <summary>What it has to say of itself to who measures. Safe from any thread.</summary>
     StoreFigures Figures => StoreFigures.None;
 

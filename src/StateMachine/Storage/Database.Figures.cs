@@ -22,12 +22,18 @@ internal sealed partial class Database
             // The families share one cache.
             BlockCacheBytes = Number("rocksdb.block-cache-usage", Family.Rows),
             BlockCacheCapacity = Number("rocksdb.block-cache-capacity", Family.Rows),
-            TableReaderBytes = families.Sum(family => Number("rocksdb.estimate-table-readers-mem", family)),
+            TableReaderBytes = MemoryOfReaders(),
             BackgroundErrors = (long)CountBackgroundErrors(),
             KeptOutcomes = kept,
             KeptOutcomeBytes = keptBytes,
         };
     }
+
+    /// <inheritdoc cref="IStateMachine.MemoryOfFiles"/>
+    public long MemoryOfFiles() => MemoryOfReaders() + _rocks.BytesOfBounds();
+
+    private long MemoryOfReaders() =>
+        Enum.GetValues<Family>().Sum(family => Number("rocksdb.estimate-table-readers-mem", family));
 
     private FamilyFigures FiguresOf(Family family)
     {

@@ -115,6 +115,8 @@ internal sealed class DatabaseTuning : IDisposable
         var table = RocksApi.rocksdb_block_based_options_create();
         RocksApi.rocksdb_block_based_options_set_block_cache(table, _cache);
         RocksApi.rocksdb_block_based_options_set_block_size(table, 8 << 10);
+        // Indexes stay in memory. With longer intervals they keep a prefix that keys share only once in each.
+        RocksApi.rocksdb_block_based_options_set_index_block_restart_interval(table, NativeHeap.IsShort ? 16 : 1);
         // The table's from here on.
         RocksApi.rocksdb_block_based_options_set_filter_policy(table, RocksApi.rocksdb_filterpolicy_create_bloom_full(10));
         RocksApi.rocksdb_block_based_options_set_whole_key_filtering(table, 1);

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Runtime.InteropServices;
-using RaftCluster.StateMachine.Storage.Rocks;
 
 namespace RaftCluster.StateMachine.Storage;
 
@@ -33,11 +32,6 @@ internal sealed class EntryMemory(string folder, long budget) : IDisposable
     /// <summary>Only one call of <see cref="ReleaseAnswers"/> in so many collects garbage.</summary>
     private const int ReleasesOfCollection = 8;
 
-    private static readonly long _muchGarbage = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 8;
-
-    // The heap is the process's, whichever store has filled it.
-    private static long _garbage;
-
     // Answers outlive their entry, so the garbage collector closes these files.
     private readonly ConcurrentQueue<WeakReference<StoreFile>> _answerFiles = new();
     private readonly List<(WeakReference<byte[]> Value, int Length)> _longAnswers = [];
@@ -46,21 +40,6 @@ internal sealed class EntryMemory(string folder, long budget) : IDisposable
     private long _taken;
     private long _spilled;
     private uint _releases;
-
-    /// <summary>
-    /// Gives the system back what large entries have left, one or several in a row. The garbage collector would wait
-    /// until the heap is full, and in a container a full heap leaves RocksDB too little.
-    /// </summary>
-    /// <param name="allocated">The bytes that the entry has allocated.</param>
-    public static void CollectAfter(long allocated)
-    {
-        if (allocated > _muchGarbage / 8 && Interlocked.Add(ref _garbage, allocated) > _muchGarbage)
-        {
-            Volatile.Write(ref _garbage, 0);
-            GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
-            NativeHeap.Trim();
-        }
-    }
 
     /// <summary>Counts bytes that the entry wants to keep in memory; false when they must go to a file.</summary>
     public bool TryTake(int length)

@@ -119,7 +119,7 @@ public sealed partial class RowStore : IStateMachine
             _isAwaited = false;
             var allocated = GC.GetAllocatedBytesForCurrentThread();
             var outcomes = ApplyAlone(index, term, entry);
-            EntryMemory.CollectAfter(GC.GetAllocatedBytesForCurrentThread() - allocated);
+            MemoryReturn.After(entry.Length, GC.GetAllocatedBytesForCurrentThread() - allocated);
             return outcomes;
         }
     }
@@ -211,6 +211,9 @@ public sealed partial class RowStore : IStateMachine
 
     /// <inheritdoc/>
     public long Unwritten => OnDatabase(static database => database.InMemory());
+
+    /// <inheritdoc/>
+    public long MemoryOfFiles => OnDatabase(static database => database.MemoryOfFiles());
 
     /// <inheritdoc/>
     public StoreFigures Figures =>

@@ -45,6 +45,23 @@ public sealed class RemovalMemoryTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Long_keys_are_refused_while_the_files_keys_fill_their_budget()
+    {
+        var key = new string('k', 4000);
+        _node.Services.LongKeys.Most = key.Length;
+        Assert.Equal(201, (await _node.SendAsync("PUT", $"/v1/kv/{key}1", "v")).Status);
+        _node.Store.Flush();
+
+        var put = await _node.SendAsync("PUT", $"/v1/kv/{key}2", "v");
+        var transaction = await _node.SendAsync("POST", "/v1/txn", $$"""{"then":[{"op":"add","key":"{{key}}3"}]}""");
+
+        Assert.Equal((413, "too-large", "not-applied"), (put.Status, put.Code, put.Outcome));
+        Assert.Equal((413, "too-large"), (transaction.Status, transaction.Code));
+        Assert.Equal(201, (await _node.SendAsync("PUT", "/v1/kv/short", key)).Status);
+        Assert.Equal(200, (await _node.SendAsync("DELETE", $"/v1/kv/{key}1")).Status);
+    }
+
+    [Fact]
     public async Task Item_of_a_batch_is_held_to_the_same_budget()
     {
         await _node.SendAsync("PUT", "/v1/tables/t/rows/a99?ttl=1h", "{}");

@@ -26,7 +26,9 @@ internal static class ProposalPath
         Func<RequestContext, Proposal?, Result?, T> conclude)
     {
         var node = request.Node;
-        if (node.MemoryForWrites.Refuse(node.Store, transaction.Span) is { } tooLarge)
+        var tooLarge = node.MemoryForWrites.Refuse(node.Store, transaction.Span)
+            ?? node.LongKeys.Refuse(node, transaction.Span);
+        if (tooLarge is not null)
         {
             return conclude(request, null, new Result.Refused(tooLarge));
         }

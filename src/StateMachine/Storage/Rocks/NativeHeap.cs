@@ -10,6 +10,9 @@ internal static partial class NativeHeap
 
     private const long LittleMemory = 2L << 30;
 
+    /// <summary>Whether the process has so little memory that saving it comes before speed.</summary>
+    public static bool IsShort => GC.GetGCMemoryInfo().TotalAvailableMemoryBytes <= LittleMemory;
+
     /// <summary>
     /// Has long blocks go back to the system when they are freed, where memory is short. By default glibc keeps them
     /// for each thread, which is a little faster and takes hundreds of MiB with large rows.
@@ -24,7 +27,7 @@ internal static partial class NativeHeap
 
     private static void WhereShort(Func<int> call)
     {
-        if (!OperatingSystem.IsLinux() || GC.GetGCMemoryInfo().TotalAvailableMemoryBytes > LittleMemory)
+        if (!OperatingSystem.IsLinux() || !IsShort)
         {
             return;
         }

@@ -2,12 +2,27 @@ using System.Runtime.InteropServices;
 
 namespace RaftCluster.StateMachine.Storage.Rocks;
 
-/// <content>The calls by which the copies' store gives room back.</content>
+/// <content>The calls by which stores measure their files, and give room back.</content>
 internal static unsafe partial class RocksApi
 {
     [LibraryImport(Library)]
     public static partial void rocksdb_delete_file_in_range_cf(
         nint database, nint family, byte* from, nuint fromLength, byte* to, nuint toLength, nint* error);
+
+    [LibraryImport(Library)]
+    public static partial nint rocksdb_livefiles(nint database);
+
+    [LibraryImport(Library)]
+    public static partial int rocksdb_livefiles_count(nint files);
+
+    [LibraryImport(Library)]
+    public static partial byte* rocksdb_livefiles_smallestkey(nint files, int index, nuint* length);
+
+    [LibraryImport(Library)]
+    public static partial byte* rocksdb_livefiles_largestkey(nint files, int index, nuint* length);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_livefiles_destroy(nint files);
 
     [LibraryImport(Library)]
     public static partial void rocksdb_disable_manual_compaction(nint database);

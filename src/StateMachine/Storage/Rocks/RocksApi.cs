@@ -149,6 +149,9 @@ internal static unsafe partial class RocksApi
     public static partial void rocksdb_block_based_options_set_block_size(nint options, nuint value);
 
     [LibraryImport(Library)]
+    public static partial void rocksdb_block_based_options_set_index_block_restart_interval(nint options, int value);
+
+    [LibraryImport(Library)]
     public static partial void rocksdb_block_based_options_set_filter_policy(nint options, nint policy);
 
     [LibraryImport(Library)]

@@ -115,6 +115,23 @@ internal sealed unsafe class RocksFolder : IDisposable
         return number;
     }
 
+    /// <summary>The lengths of the first and last keys of all files.</summary>
+    public long BytesOfBounds()
+    {
+        var files = RocksApi.rocksdb_livefiles(Handle);
+        var sum = 0L;
+        for (var at = RocksApi.rocksdb_livefiles_count(files) - 1; at >= 0; at--)
+        {
+            nuint first, last;
+            _ = RocksApi.rocksdb_livefiles_smallestkey(files, at, &first);
+            _ = RocksApi.rocksdb_livefiles_largestkey(files, at, &last);
+            sum += (long)(first + last);
+        }
+
+        RocksApi.rocksdb_livefiles_destroy(files);
+        return sum;
+    }
+
     /// <summary>Rewrites the files of a family, and waits for that.</summary>
     /// <param name="family">The family's handle.</param>
     /// <param name="isExclusive">Whether no other rewrite runs meanwhile.</param>

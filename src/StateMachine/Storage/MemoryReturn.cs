@@ -1,0 +1,60 @@
+using RaftCluster.StateMachine.Storage.Rocks;
+
+namespace RaftCluster.StateMachine.Storage;
+
+/// <summary>
+/// Gives the system back what entries have left. The garbage collector would wait until the heap is full, and in a
+/// container a full heap leaves RocksDB too little. The heap is the process's, whichever store has filled it.
+/// </summary>
+internal static class MemoryReturn
+{
+    /// <summary>Flushes and merges leave holes of several times the bytes that entries write.</summary>
+    private const long BytesOfTrim = 16 << 20;
+
+    /// <summary>The request of such an entry has left arrays that only a full collection frees.</summary>
+    private const long LongEntry = 64 << 10;
+
+    private const int LargeObjectHeap = 3;
+
+    private static readonly long _muchGarbage = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 8;
+
+    private static long _garbage;
+    private static long _untrimmed;
+    private static long _largeObjectsLeft;
+
+    private static long LargeObjects => GC.GetGCMemoryInfo().GenerationInfo[LargeObjectHeap].SizeAfterBytes;
+
+    /// <summary>An entry was applied.</summary>
+    /// <param name="length">Its length.</param>
+    /// <param name="allocated">The bytes that applying it has allocated.</param>
+    public static void After(int length, long allocated)
+    {
+        if (allocated > _muchGarbage / 8 && Interlocked.Add(ref _garbage, allocated) > _muchGarbage)
+        {
+            Collect();
+        }
+        else if (length + allocated > LongEntry && NativeHeap.IsShort
+            && LargeObjects > Volatile.Read(ref _largeObjectsLeft) + (_muchGarbage / 2))
+        {
+            Collect();
+        }
+        else if (Interlocked.Add(ref _untrimmed, length + allocated) > BytesOfTrim)
+        {
+            Trim();
+        }
+    }
+
+    private static void Collect()
+    {
+        Volatile.Write(ref _garbage, 0);
+        GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
+        Volatile.Write(ref _largeObjectsLeft, LargeObjects);
+        Trim();
+    }
+
+    private static void Trim()
+    {
+        Volatile.Write(ref _untrimmed, 0);
+        NativeHeap.Trim();
+    }
+}
