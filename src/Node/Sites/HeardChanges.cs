@@ -26,7 +26,7 @@ internal static class HeardChanges
         if (change.Kind is not
                 (SiteChangeKind.Row or SiteChangeKind.Lost or SiteChangeKind.CopiedLost or SiteChangeKind.Replaced)
             || record.Key.Length is 0 or > FieldLimits.MaximumKeyLength || row.Versions.Length is 0 or > byte.MaxValue
-            || row.Seen.Has(Stamp.At(1, SharedRecord.Unstamped)) || record.IsWrite
+            || row.Seen.Has(Stamp.At(1, SharedRecord.Unstamped)) || record.IsWrite || !record.Agreed.IsEmpty
             || (row.Merged is not null && table.Definition.Conflicts != ConflictRule.Merge))
         {
             throw new LinkFault(LinkReason.Malformed, $"it tells of a row of {change.Table} that can't be one");

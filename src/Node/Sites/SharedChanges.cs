@@ -233,6 +233,10 @@ internal sealed class SharedChanges
             var record = SharedRecord.Read(written.Value);
             var row = _rows.Get(table.Name, record.Key.Span, walk.Revision);
             Add(SiteChangeKind.Row, table, WithLease(record.With(row?.Value), row, walk.Revision));
+            foreach (var agreed in Format >= PageFormats.Second ? record.Agreed : [])
+            {
+                AddReplaced(table, record.Key, agreed);
+            }
         }
     }
 
@@ -248,10 +252,15 @@ internal sealed class SharedChanges
                 && walk.ReadBefore() is { } dropped
                 && ConflictRecord.Read(dropped.Value) is var lost)
             {
-                var stamp = new RowVersion(lost.Versions.Newest!.Stamp, IsDelete: true, default);
-                Add(SiteChangeKind.Replaced, table, new SharedRecord(lost.Key, RowVersions.Of(Seen.Nothing, [stamp])));
+                AddReplaced(table, lost.Key, lost.Versions.Newest!.Stamp);
             }
         }
+    }
+
+    private void AddReplaced(Table table, ReadOnlyMemory<byte> key, Stamp stamp)
+    {
+        var version = new RowVersion(stamp, IsDelete: true, default);
+        Add(SiteChangeKind.Replaced, table, new SharedRecord(key, RowVersions.Of(Seen.Nothing, [version])));
     }
 
     /// <summary>
@@ -283,6 +292,7 @@ internal sealed class SharedChanges
             NeedsFormat = record.Versions.Merged is { IsBranched: true } ? PageFormats.Second : NeedsFormat;
             // An older site keeps the row until it hears that the row has expired.
             record = Format >= PageFormats.Second ? record : record with { Expiries = Expiries.None };
+            record = record.Agreed.IsEmpty ? record : record with { Agreed = [] };
             new SiteChange(kind, table.Name, record.ToArray()).WriteTo(_changes);
             _count++;
         }

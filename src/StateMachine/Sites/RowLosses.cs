@@ -43,11 +43,17 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         var lost = told.Versions.Newest!;
         var stored = rows.Find(SystemTables.Versions, SharedRows.KeyOf(table.Name, key.Span));
         var mine = SharedRows.Of(key, stored?.Value, rows.Find(table.Name, key.Span)?.Value, table.BaseOrigin).Versions;
+        var winners = ConflictRecord.WinnersOf(told);
+        // A forgotten tombstone can still lose to a write of a restored site.
+        var forgotten = table.Forgotten(rows);
+        var isDone = mine.Newest is null
+            ? forgotten.Has(lost.Stamp) && forgotten.Covers(winners)
+            : IsPast(mine, lost.Stamp);
         if ((lost.Stamp.Origin == sender && table.Columns is not null)
             || rows.Look(SystemTables.Conflicts, PlaceOf(lost.Stamp)).Exists
-            || !IsPast(mine.Newest is null ? RowVersions.Of(table.Forgotten(rows), []) : mine, lost.Stamp))
+            || !isDone)
         {
-            Keep(lost, ConflictRecord.WinnersOf(told));
+            Keep(lost, winners);
         }
     }
 
@@ -60,7 +66,7 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     /// ones.</param>
     public void DropReplaced(RowVersions mine, RowVersions theirs, Func<Stamp, bool>? losesAgain = null)
     {
-        foreach (var kept in Recent(mine))
+        foreach (var kept in Recent(mine, theirs))
         {
             var (stamp, winners) = (kept.Versions.Newest!.Stamp, ConflictRecord.WinnersOf(kept).Origins);
             var wasUnaware = !winners.IsEmpty && !winners.Any(one => theirs.Seen.Has(Stamp.At(one.Number, one.Origin)));
@@ -82,11 +88,14 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
 
     private byte[] PlaceOf(Stamp stamp) => SharedRows.LostKey(table.Name, key.Span, stamp);
 
-    /// <summary>The lost versions that a next write can have replaced: the last write of each origin.</summary>
-    private List<SharedRecord> Recent(RowVersions mine)
+    /// <summary>
+    /// The lost versions that a next write can have replaced: the last write of each origin, here or for its writer.
+    /// </summary>
+    private List<SharedRecord> Recent(RowVersions mine, RowVersions theirs)
     {
         var kept = new List<Row?>();
-        foreach (var (origin, time) in mine.Seen.Origins)
+        var earlier = theirs.Seen.Origins.Where(one => mine.Seen.Has(Stamp.At(one.Number + 1, one.Origin)));
+        foreach (var (origin, time) in mine.Seen.Origins.Concat(earlier))
         {
             kept.Add(rows.Find(SystemTables.Conflicts, PlaceOf(Stamp.At(time, origin))));
         }

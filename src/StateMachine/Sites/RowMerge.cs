@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using RaftCluster.StateMachine.Versions;
 using RaftCluster.StateMachine.Versions.Merging;
 
@@ -66,7 +67,7 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
             both = RowVersions.Of(both.Seen, [only with { Stamp = Stamp.At(SharedRows.LatestIn(both.Seen) + 1, shared.Origin) }]);
         }
 #endif
-        both = both.Versions.Length > 1 && !both.IsSame(mine) ? Decide(mine, both, expiries) : both;
+        (both, var agreed) = both.Versions.Length > 1 && !both.IsSame(mine) ? Decide(mine, both, expiries) : (both, []);
         expiries = expiries.For(both);
         if (both.Newest is not { } newest || (both.IsSame(mine) && expiries.IsSame(stored.Expiries)))
         {
@@ -74,8 +75,13 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         }
 
         var isTheirs = both.IsSame(theirs.Versions) && expiries.IsSame(theirs.Expiries);
-        SharedRows.Store(
-            rows, place, new SharedRecord(key, both) { Sender = isTheirs ? sender : 0, Expiries = expiries }, mine);
+        var record = new SharedRecord(key, both)
+        {
+            Sender = isTheirs ? sender : 0,
+            Expiries = expiries,
+            Agreed = agreed,
+        };
+        SharedRows.Store(rows, place, record, mine);
         if (newest.IsDelete)
         {
             rows.Delete(table.Name, key.Span);
@@ -144,10 +150,14 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
             Losses.Keep(version);
         }
 
-        var left = RowVersions.Of(theirs.Seen, theirs.Versions.Where(version => !forgotten.Has(version.Stamp)));
+        // The record stands for the forgotten one. If it had seen less, later versions of the row would come back, and
+        // its delete would pass for a writer who replaced a lost version without knowing of the winner.
+        var seen = shared.HasSecondRules ? theirs.Seen.With(forgotten) : theirs.Seen;
+        var left = RowVersions.Of(seen, theirs.Versions.Where(version => !forgotten.Has(version.Stamp)));
+        var stamp = Stamp.At(SharedRows.LatestIn(seen) + 1, shared.Origin);
         return left.Newest is not null || removed.Count == 0
             ? left
-            : RowVersions.Of(theirs.Seen, [new RowVersion(Stamp.At(SharedRows.LatestIn(theirs.Seen) + 1, shared.Origin), IsDelete: true, default)]);
+            : RowVersions.Of(seen, [new RowVersion(stamp, IsDelete: true, default)]);
     }
 
     private RowVersions MergeColumns(
@@ -192,7 +202,9 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
     }
 
     /// <summary>Drops the versions that lose by the table's rule. Writers who agree are in no conflict.</summary>
-    private RowVersions Decide(RowVersions before, RowVersions both, Expiries expiries)
+    /// <returns>The row, and its <see cref="SharedRecord.Agreed"/>.</returns>
+    private (RowVersions Row, ImmutableArray<Stamp> Agreed) Decide(
+        RowVersions before, RowVersions both, Expiries expiries)
     {
         var different = both.Versions.Where((version, at) => !both.Versions.Take(at).Any(newer =>
             newer.IsDelete == version.IsDelete
@@ -202,7 +214,7 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         {
             var standing = different.FindAll(version => !expiries.HasEnded(version));
             shared.Conflicts.Add(table.Rule, Math.Max(0, standing.Count - Math.Max(1, before.Versions.Length)));
-            return RowVersions.Of(both.Seen, standing.Count > 0 ? standing : [different[0]]);
+            return (RowVersions.Of(both.Seen, standing.Count > 0 ? standing : [different[0]]), []);
         }
 
         // A version wins by its stamp also when it has expired, so it does not matter when the sites meet.
@@ -211,7 +223,8 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
             Losses.Keep(lost, Seen.Nothing.With(different[0].Stamp));
         }
 
-        return RowVersions.Of(both.Seen, [different[0]]);
+        var agreed = both.Versions.Select(static one => one.Stamp).Except(different.Select(static one => one.Stamp));
+        return (RowVersions.Of(both.Seen, [different[0]]), shared.HasSecondRules ? [.. agreed] : []);
     }
 
     /// <summary>Forgets a tombstone that all sites have, unless the row was written since.</summary>

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Collections.Immutable;
 using RaftCluster.StateMachine.Copies;
 using RaftCluster.StateMachine.Versions;
 
@@ -7,9 +8,10 @@ namespace RaftCluster.StateMachine.Sites;
 /// <summary>
 /// What is kept beside a row of a shared table, in <see cref="SystemTables.Versions"/>, and told to the other sites. All numbers are little-endian.
 /// <code>
-/// record   = format:u8 (1; 2 with a sender; 3 with a sender and expiries), [sender:u64], [expiries], key length:u16, key,
-///            versions (to the end, see <see cref="CopyRecord"/>)
+/// record   = format:u8 (1; 2 with a sender; 3 with expiries too; 4 with all three), [sender:u64], [expiries],
+///            [agreed], key length:u16, key, versions (to the end, see <see cref="CopyRecord"/>)
 /// expiries = count:u16, (time:i64, origin:u64, deadline:i64) × count
+/// agreed   = count:u16, (time:i64, origin:u64) × count
 /// </code>
 /// As it is kept, the newest version has no content: that is the row itself.
 /// </summary>
@@ -23,12 +25,19 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     private const byte Format = 1;
     private const byte FormatWithSender = 2;
     private const byte FormatWithExpiries = 3;
+    private const byte FormatWithAgreed = 4;
 
     /// <summary>When its versions expire.</summary>
     public Expiries Expiries { get; init; } = Expiries.None;
 
     /// <summary>The site that sent exactly these versions, and needn't be told of them; 0 for none.</summary>
     public ulong Sender { get; init; }
+
+    /// <summary>
+    /// The versions that this merge dropped because a later one has the same value. A site that met the writes in
+    /// another order may keep them as lost ones, so it is told to drop them. No page has this member itself.
+    /// </summary>
+    public ImmutableArray<Stamp> Agreed { get; init; } = [];
 
     /// <summary>Whether it only says that the row was removed. A row whose columns are merged keeps more than that.</summary>
     public bool IsTombstone => Versions is { Merged: null, Versions: [{ IsDelete: true }] };
@@ -41,7 +50,19 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     public byte[] ToArray()
     {
         var writer = new ByteWriter();
-        if (!Expiries.IsEmpty)
+        if (!Agreed.IsEmpty)
+        {
+            writer.U8(FormatWithAgreed);
+            writer.I64((long)Sender);
+            Expiries.Write(writer);
+            writer.U16(Agreed.Length, "a row has no more versions than its limit");
+            foreach (var stamp in Agreed)
+            {
+                writer.I64(stamp.Time);
+                writer.I64((long)stamp.Origin);
+            }
+        }
+        else if (!Expiries.IsEmpty)
         {
             writer.U8(FormatWithExpiries);
             writer.I64((long)Sender);
@@ -83,11 +104,18 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     {
         var reader = new SpanReader(record.Span, "shared record");
         var format = reader.U8("format");
-        reader.Require(format is >= Format and <= FormatWithExpiries, "format is unknown");
+        reader.Require(format is >= Format and <= FormatWithAgreed, "format is unknown");
         _ = reader.Slice(format == Format ? 0u : sizeof(ulong), "sender");
-        var expiries = format == FormatWithExpiries ? Expiries.Read(ref reader) : Expiries.None;
+        var expiries = format >= FormatWithExpiries ? Expiries.Read(ref reader) : Expiries.None;
+        ImmutableArray<Stamp> agreed = [];
+        for (var left = format == FormatWithAgreed ? reader.U16("count of agreed versions") : 0; left > 0; left--)
+        {
+            agreed = agreed.Add(Stamp.At(reader.I64("time"), (ulong)reader.I64("origin")));
+        }
+
         var key = reader.Slice(reader.U16("key length"), "key").ToArray();
-        return new SharedRecord(key, CopyRecord.Read(record[reader.Offset..])) { Expiries = expiries };
+        var versions = CopyRecord.Read(record[reader.Offset..]);
+        return new SharedRecord(key, versions) { Expiries = expiries, Agreed = agreed };
     }
 
     /// <summary>Brings its versions together with those of another record of the row.</summary>

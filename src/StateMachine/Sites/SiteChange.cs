@@ -28,7 +28,10 @@ public enum SiteChangeKind : byte
     /// </summary>
     Forgotten = 76,
 
-    /// <summary>The record has the stamp of a lost version that a writer had replaced before it knew of that.</summary>
+    /// <summary>
+    /// The record has the stamp of a lost version that a writer had replaced before it knew of that, or with which a
+    /// later version agrees.
+    /// </summary>
     Replaced = 77,
 
     /// <summary>
