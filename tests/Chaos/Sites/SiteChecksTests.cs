@@ -35,9 +35,28 @@ public sealed class SiteChecksTests
         Assert.Equal([Promise.Linearizable], Judge(_sound.Where(value => value.Table != "home")));
     }
 
-    private static List<Promise> Judge(params IEnumerable<Shown>[] sites)
+    [Theory]
+    [InlineData(0, true)]
+    [InlineData(7, true)]
+    [InlineData(null, false)]
+    public void Lost_delete_may_differ_only_beside_a_delete_or_a_later_put(int? later, bool mayDiffer)
     {
         var history = new SiteHistory();
+        history.Add(new SiteWrite(0, "s3", "newest", "k", [1], Fate.Done, 10));
+        if (later is { } id)
+        {
+            history.Add(new SiteWrite(id, "s2", "newest", "k", id == 0 ? [1] : [], Fate.Unknown, 20));
+        }
+
+        var broken = Judge(history, _sound, _sound.Append(new("newest", "k", "lost", 0)));
+
+        Assert.Equal(mayDiffer ? [] : [Promise.SitesAreEqual], broken);
+    }
+
+    private static List<Promise> Judge(params IEnumerable<Shown>[] sites) => Judge(new SiteHistory(), sites);
+
+    private static List<Promise> Judge(SiteHistory history, params IEnumerable<Shown>[] sites)
+    {
         history.Add(new SiteWrite(1, "s1", "newest", "k", [], Fate.Done, 0));
         history.Add(new SiteWrite(2, "s1", "newest", "k", [1], Fate.Done, 0));
         history.Add(new SiteWrite(3, "s2", "newest", "k", [], Fate.Done, 0));
