@@ -46,6 +46,9 @@ internal interface IRowChanges
     /// <param name="revision">The revision so far, with the entry's earlier transactions.</param>
     TableSize SizeOf(string table, KeyRange range, KnownSize known, long revision);
 
+    /// <summary>Counts the rows of a range without walking them; null when that can't be done.</summary>
+    long? CountAtOnce(string table, KeyRange range);
+
     /// <summary>Walks the rows of a range. What the entry does must wait until the walk is disposed.</summary>
     /// <param name="table">The table's name.</param>
     /// <param name="start">The first key; empty for the first of the table.</param>

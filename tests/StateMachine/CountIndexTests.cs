@@ -12,7 +12,7 @@ public sealed class CountIndexTests : IDisposable
     private static readonly RowStoreOptions _usual = new() { BlockCacheBytes = 4 << 20, WriteBufferBytes = 1 << 20 };
 
     private static readonly RowStoreOptions _tiny =
-        _usual with { CountRunChanges = 3, CountBlockBytes = 24, IndexesInBackground = false };
+        _usual with { CountRunChanges = 3, CountBlockBytes = 24, StepsBeforeSkip = 1, IndexesInBackground = false };
 
     private static readonly string[] _tables = ["kv", "kw", "t"];
 
@@ -78,6 +78,42 @@ public sealed class CountIndexTests : IDisposable
     }
 
     [Fact]
+    public void Count_in_a_writing_transaction_reads_few_rows()
+    {
+        using (var store = RowStore.Open(_folder.Path, _usual))
+        {
+            store.Do([.. Enumerable.Range(0, 500).Select(row => Put($"a{row:d3}"))]);
+        }
+
+        Underneath(_folder.Path, (database, batch) => RemoveAll(database, batch, Family.Rows, RowOf("a100"), []));
+        using var bare = RowStore.Open(_folder.Path, _usual);
+        var counting = Transaction.Of(
+            Put("a").ToOperation(), new Operation.Range("kv", Bytes("a"), Bytes("b"), Limit: 1, CountOnly: true));
+        var done = Assert.IsType<Outcome.Transacted>(bare.Do(counting));
+        Assert.Equal(501, Assert.IsType<OperationResult.Ranged>(done.Results[1]).Count);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Page_at_an_old_revision_does_not_read_all_later_rows(bool descending)
+    {
+        using (var store = RowStore.Open(_folder.Path, _usual))
+        {
+            store.Do(Put("a"), Put("z"));
+            store.IndexCounts(whole: 2, Cancellation);
+            store.Do([.. Enumerable.Range(0, 1000).Select(row => Put($"m{row:d3}"))]);
+        }
+
+        // A walk that came to this record would fail on it.
+        Underneath(_folder.Path, (database, batch) => database.Put(batch, Family.Rows, RowOf("m500"), [0xFF]));
+        using var damaged = RowStore.Open(_folder.Path, _usual);
+        using var rows = damaged.Read();
+        var keys = rows.Range("kv", KeyRange.All, revision: 2, descending).Select(row => Text(row.Key));
+        Assert.Equal(descending ? ["z", "a"] : ["a", "z"], keys);
+    }
+
+    [Fact]
     public void Keys_of_removed_rows_leave_the_index_with_their_history()
     {
         using (var store = RowStore.Open(_folder.Path, _tiny with { CountRunChanges = 50 }))
@@ -98,6 +134,8 @@ public sealed class CountIndexTests : IDisposable
         Underneath(_folder.Path, (database, batch) => records = RemoveIndex(database, batch));
         Assert.Equal(2, records); // One run, with one block.
     }
+
+    private static byte[] RowOf(string key) => [2, .. "kv"u8, .. Bytes(key)];
 
     private static string KeyOf(Random random) => random.Next(40) switch
     {
@@ -165,6 +203,9 @@ public sealed class CountIndexTests : IDisposable
             var (table, range) = (_tables[_random.Next(4) % 3], RangeOf(_random));
             switch (_random.Next(100))
             {
+                case < 8:
+                    CountWhileWriting(table, range);
+                    break;
                 case < 50:
                     _store.Do([.. Enumerable.Range(0, _random.Next(1, 20)).Select(_ => Change(_random, table))]);
                     break;
@@ -211,6 +252,7 @@ public sealed class CountIndexTests : IDisposable
                 if (rows.CountAtOnce(table, range, revision) is { } counted)
                 {
                     Assert.Equal(rows.Count(table, range, revision), counted);
+                    Assert.Equal(counted, rows.Range(table, range, revision, descending: true).Count());
                     Answered++;
                 }
                 else
@@ -224,6 +266,21 @@ public sealed class CountIndexTests : IDisposable
         {
             _store.Abandon();
             _folders.Dispose();
+        }
+
+        /// <summary>Counts after changes of the same entry and transaction, and compares that with a page.</summary>
+        private void CountWhileWriting(string table, KeyRange range)
+        {
+            var page = new Operation.Range(table, range.Start, range.End, Operation.Range.MaximumLimit);
+            var own = Enumerable.Range(0, 6).Select(_ => Change(_random, table).ToOperation());
+            var earlier = Enumerable.Range(0, 10).Select(_ => EntryCodec.EncodeTransaction(Change(_random, table)));
+            var counting = Transaction.Of([.. own, page, page with { CountOnly = true }]);
+
+            var entry = EntryOf(_store.Applied.Time + 1, [.. earlier, EntryCodec.EncodeTransaction(counting)]);
+            var outcomes = _store.Apply(_store.Applied.Index + 1, term: 1, entry);
+
+            var results = Assert.IsType<Outcome.Transacted>(outcomes[^1]).Results.OfType<OperationResult.Ranged>();
+            Assert.Equal(results.First().Rows.Length, results.Last().Count);
         }
 
         private void Compact()

@@ -105,8 +105,13 @@ internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Lead
             }
 
             var older = known.Where(status => status.OwnStateVersion < newest).Select(status => status.Node).ToArray();
-            return older.Length > 0
-                ? $"state version {used} of {newest}: held back by {string.Join(", ", older)}"
+            if (older.Length > 0)
+            {
+                return $"state version {used} of {newest}: held back by {string.Join(", ", older)}";
+            }
+
+            return known.Length < Views.Length
+                ? $"state version {used} of {newest}: it can rise only when all members answer"
                 : $"state version {used} of {newest}: a rollback is possible until 'raftctl upgrade finish'";
         }
     }

@@ -72,6 +72,13 @@ public abstract partial record Operation
             var found = ImmutableArray.CreateBuilder<Row>();
             var (count, more) = (0L, false);
             var keys = new KeyRange(Start, End);
+            if (CountOnly && rows.CountAtOnce(Table, keys) is { } all)
+            {
+                // Charged as a walk is, so that every replica and version has the same outcome.
+                _ = context.Allowance.Walk(all);
+                return context.FailIfOverspent(new OperationResult.Ranged([], all, More: false));
+            }
+
             foreach (var row in rows.Walk(Table, keys, Descending, withValues: !KeysOnly && !CountOnly))
             {
                 more = !CountOnly && count == Limit;

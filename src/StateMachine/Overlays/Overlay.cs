@@ -70,6 +70,19 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
 
     public IReadOnlyList<Row> Range(string table, KeyRange range) => [.. Walk(table, range)];
 
+    /// <summary>Counts the rows of a range without walking them; null when that can't be done.</summary>
+    public long? CountAtOnce(string table, KeyRange range)
+    {
+        if (!range.End.IsEmpty && range.Start.Span.SequenceCompareTo(range.End.Span) >= 0)
+        {
+            return 0;
+        }
+
+        var own = TableOf(table).Between(range.Start.Span, range.End.Span, descending: false);
+        return rows.CountAtOnce(table, range)
+            + own.Sum(static row => (row.Held.Exists ? 1 : 0) - (row.Before.Exists ? 1 : 0));
+    }
+
     /// <summary>Goes through the rows of a range; nothing may be changed meanwhile.</summary>
     public IEnumerable<Row> Walk(string table, KeyRange range, bool descending = false, bool withValues = true)
     {

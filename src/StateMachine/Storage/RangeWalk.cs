@@ -6,12 +6,15 @@ namespace RaftCluster.StateMachine.Storage;
 /// </summary>
 internal sealed class RangeWalk : IDisposable
 {
+    private readonly ReadView _view;
     private readonly ClearedRanges _cleared;
     private readonly long _revision;
     private readonly bool _descending;
     private readonly Cursor _present;
     private readonly IPastRows? _past;
     private readonly HistoryLookup? _earlier;
+    private KeySkip? _skip;
+    private bool _maySkip;
     private bool _isEarlier;
     private bool _started;
     private bool _hasPresent;
@@ -25,7 +28,7 @@ internal sealed class RangeWalk : IDisposable
     /// <param name="descending">From the last key to the first.</param>
     public RangeWalk(ReadView view, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, long revision, bool descending)
     {
-        _cleared = view.Cleared;
+        (_view, _cleared, _maySkip) = (view, view.Cleared, CountIndex.Takes(RowKey.TableOf(from)));
         _revision = revision;
         _descending = descending;
         _present = view.Walk(Family.Rows, from, to);
@@ -73,6 +76,7 @@ internal sealed class RangeWalk : IDisposable
         _present.Dispose();
         _past?.Dispose();
         _earlier?.Dispose();
+        _skip?.Dispose();
     }
 
     private bool MovePresent() => _descending ? _present.Previous() : _present.Next();
@@ -84,7 +88,8 @@ internal sealed class RangeWalk : IDisposable
     private bool SkipNewer(bool stands)
     {
         _isEarlier = false;
-        for (; stands && _earlier is not null && RowRecord.RevisionOf(_present.Value) > _revision; stands = MovePresent())
+        var passed = 0L;
+        while (stands && _earlier is not null && RowRecord.RevisionOf(_present.Value) > _revision)
         {
             var present = RowRecord.Read(_present.Value).Held;
             _isEarlier = present.Created <= _revision && _earlier.FindAt(_present.Key, present, _revision);
@@ -92,8 +97,24 @@ internal sealed class RangeWalk : IDisposable
             {
                 break;
             }
+
+            stands = MovePresent() && (++passed % _view.Database.Options.StepsBeforeSkip != 0 || Skip());
         }
 
         return stands;
+    }
+
+    /// <summary>Goes to the next key that may have been there at the revision.</summary>
+    private bool Skip()
+    {
+        _skip ??= _maySkip ? KeySkip.TryOpen(_view, _revision) : null;
+        _maySkip = _skip is not null;
+        if (_skip is null)
+        {
+            return true;
+        }
+
+        return _skip.Nearest(_present.Key, _descending) is { } key
+            && (_descending ? _present.AtOrBefore(key) : _present.AtOrAfter(key));
     }
 }

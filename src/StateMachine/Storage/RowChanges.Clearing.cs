@@ -29,6 +29,29 @@ internal sealed partial class RowChanges
         return size;
     }
 
+    public long? CountAtOnce(string table, KeyRange range)
+    {
+        if (Cleared != _written)
+        {
+            return null;
+        }
+
+        var before = new AppliedPosition { Revision = _revision };
+        using var rows = new RowReader(new ReadView(database, before, Math.Min(Floor, _revision), Cleared));
+        var count = rows.CountAtOnce(table, range, _revision);
+        var (from, to) = RowKey.Range(Encoding.UTF8.GetBytes(table), range);
+        var changed = new List<ReadOnlyMemory<byte>>();
+        _pending.AddKeysBetween(changed, from, to);
+        foreach (var key in changed)
+        {
+            var exists = _pending.TryGet(key.Span, out var row) && row.Held.Exists;
+            var existed = rows.Get(table, RowKey.KeyOf(key.Span), _revision) is not null;
+            count += (exists ? 1 : 0) - (existed ? 1 : 0);
+        }
+
+        return count;
+    }
+
     public List<(long Lease, RowId Row)> LeasedRows(ReadOnlySpan<byte> table, KeyRange range) => _leases.InRange(table, range);
 
     public void RemoveAll(ReadOnlySpan<byte> table, KeyRange range, TableSize size, long revision)

@@ -36,6 +36,9 @@ public sealed record RowStoreOptions
     /// <summary>The length of a block of the count index. A count reads two of each run.</summary>
     internal int CountBlockBytes { get; init; } = 2048;
 
+    /// <summary>After so many later rows, a walk at an old revision asks the count index for its next key.</summary>
+    internal int StepsBeforeSkip { get; init; } = 128;
+
     /// <summary>False when a test decides at which moments the count index follows.</summary>
     internal bool IndexesInBackground { get; init; } = true;
 
