@@ -36,6 +36,28 @@ public sealed class EditorTests
     }
 
     [Fact]
+    public async Task Typed_address_opens_the_row_of_its_whole_key()
+    {
+        await using var stage = await Stage.OpenAsync(nodes: 1);
+        await stage.PutAsync("config", "another row");
+        await stage.PutAsync("config//web/", "the row");
+        await stage.ShowAsync(stage.Leader, "row/kv/config//web/");
+        await Assertions.Expect(stage.Page.Locator("#value")).ToHaveValueAsync("the row");
+        stage.NothingIsWrong();
+    }
+
+    [Fact]
+    public async Task Question_before_a_delete_tells_keys_that_are_no_text_apart()
+    {
+        await using var stage = await Stage.OpenAsync(nodes: 1);
+        await stage.SendAsync(HttpMethod.Post, "/v1/txn", """{"then":[{"op":"put","key64":"/mE=","value":"v"}]}""");
+        await stage.ShowAsync(stage.Leader, "rows/kv");
+        await stage.Page.GetByLabel(@"Select \xfea").CheckAsync();
+        await stage.PressAsync("Delete 1 row …");
+        await Assertions.Expect(stage.Page.GetByRole(AriaRole.Dialog)).ToContainTextAsync(@"\xfea");
+    }
+
+    [Fact]
     public async Task Row_without_a_leader_keeps_its_expiry_and_is_not_created_over()
     {
         const string rows = "/v1/tables/sess/rows";

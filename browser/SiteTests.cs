@@ -27,4 +27,33 @@ public sealed class SiteTests
         await Assertions.Expect(page.Locator("td[data-name=Tables]")).ToHaveTextAsync("orders");
         stage.NothingIsWrong();
     }
+
+    [Fact]
+    public async Task Row_whose_home_is_another_site_is_saved_and_keeps_its_expiry()
+    {
+        await using var stage = await Stage.OpenAsync(nodes: 1);
+        await using var home = await Stage.OpenAsync(nodes: 1);
+        await stage.SendAsync(HttpMethod.Put, "/v1/sites/eu", """{"own":true}""");
+        await home.SendAsync(HttpMethod.Put, "/v1/sites/us", """{"own":true}""");
+        await stage.SendAsync(HttpMethod.Put, "/v1/sites/us", $$"""{"urls":["{{home.Leader.Url}}"]}""");
+        await home.SendAsync(HttpMethod.Put, "/v1/sites/eu", $$"""{"urls":["{{stage.Leader.Url}}"]}""");
+        await home.SendAsync(
+            HttpMethod.Put, "/v1/tables/seats", """{"sites":["us","eu"],"conflicts":"home","home":{"":"us"}}""");
+        while ((await Stage.RaftctlAsync("row", "put", "seats", "7", "{}", "--ttl", "1h", "-e", stage.Leader.Url)).Code
+            != 0)
+        {
+            // The table is still on its way to this site.
+            await Task.Delay(50, Stage.Cancellation);
+        }
+
+        await stage.ShowAsync(stage.Leader, "row/seats/7");
+        await Assertions.Expect(stage.Page.Locator(".facts")).ToContainTextAsync("with lease");
+        await stage.Page.Locator("#value").FillAsync("""{"by":"ada"}""");
+        await stage.PressAsync("Save");
+        await stage.SaysAsync("Saved");
+
+        var rows = await home.ReadAsync("/v1/tables/seats/rows");
+        Assert.All(["\"by\":\"ada\"", "\"ttlMs\":"], part => Assert.Contains(part, rows, StringComparison.Ordinal));
+        stage.NothingIsWrong();
+    }
 }

@@ -98,6 +98,42 @@ public sealed class TableTests
     }
 
     [Fact]
+    public async Task Table_with_one_leader_keeps_the_merge_rules_of_its_devices()
+    {
+        await using var stage = await Stage.OpenAsync(nodes: 1);
+        await stage.SendAsync(
+            HttpMethod.Put,
+            "/v1/tables/stock",
+            """{"conflicts":"merge","columns":[{"name":"count","type":"number","merge":"sum"}]}""");
+        await stage.ShowAsync(stage.Leader, "table/stock");
+        await Expect(stage.Page.GetByLabel("Merged as")).ToBeVisibleAsync();
+        await stage.Page.GetByLabel("Most rows").FillAsync("5");
+        await stage.PressAsync("Save the definition");
+        await stage.SaysAsync("Saved");
+        var saved = await stage.ReadAsync("/v1/tables/stock");
+        Assert.All(
+            ["\"merge\":\"sum\"", "\"conflicts\":\"merge\"", "\"maxRows\":5"],
+            part => Assert.Contains(part, saved, StringComparison.Ordinal));
+
+        await stage.ShowAsync(stage.Leader, "table/stock");
+        await stage.Page.GetByLabel("offline devices").UncheckAsync();
+        await stage.PressAsync("Save the definition");
+        await stage.SaysAsync("Saved");
+        Assert.DoesNotContain("merge", await stage.ReadAsync("/v1/tables/stock"), StringComparison.Ordinal);
+        stage.NothingIsWrong();
+    }
+
+    [Fact]
+    public async Task Long_name_of_a_table_leaves_its_actions_in_sight()
+    {
+        await using var stage = await Stage.OpenAsync(nodes: 1);
+        await stage.SendAsync(HttpMethod.Put, $"/v1/tables/{new string('t', 63)}", """{"maxRows":1000000000000000}""");
+        await stage.ShowAsync(stage.Leader, "tables");
+        await Expect(stage.Page.GetByRole(AriaRole.Button, new() { Name = "Drop" }))
+            .ToBeInViewportAsync(new() { Ratio = 1 });
+    }
+
+    [Fact]
     public async Task Folders_are_listed_once_and_only_what_was_shown_is_deleted()
     {
         await using var stage = await Stage.OpenAsync(nodes: 1);

@@ -45,6 +45,7 @@ public sealed class TokenTests : IDisposable
         await Assertions.Expect(dialog).ToContainTextAsync("The node does not take this token");
         await stage.Page.Keyboard.PressAsync("Escape");
         await Assertions.Expect(dialog).ToHaveCountAsync(0);
+        await Assertions.Expect(stage.Page.Locator("main h1")).ToBeFocusedAsync();
         await Assertions.Expect(stage.Page.Locator("#where")).ToContainTextAsync("no answer");
 
         await stage.Page.Locator("#token").ClickAsync();

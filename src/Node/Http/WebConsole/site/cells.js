@@ -28,17 +28,16 @@ export function folderCrumbs(table, folder) {
   );
 }
 
-/**
- * A link to a row, named without the `folder` that it is shown in. A key that is no text is shown byte by byte, and
- * can't be edited here.
- */
+/** A row's key; one that is no text, byte by byte. */
+export const keyText = ({ key, key64 }) =>
+  key64
+    ? atob(key64).replace(/[^!-[\]-~]/g, letter => `\\x${letter.charCodeAt(0).toString(16).padStart(2, '0')}`)
+    : key;
+
+/** A link to a row, named without the `folder` that it is shown in. A key that is no text can't be edited here. */
 export function linkTo(table, { key, key64 }, folder = '') {
   if (key64) {
-    return h(
-      'span',
-      { class: 'key' },
-      atob(key64).replace(/[^!-[\]-~]/g, letter => `\\x${letter.charCodeAt(0).toString(16).padStart(2, '0')}`),
-    );
+    return h('span', { class: 'key' }, keyText({ key64 }));
   }
   return h(
     'a',

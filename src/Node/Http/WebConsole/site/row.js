@@ -19,7 +19,9 @@ const BLANK = { string: '""', number: '0', boolean: 'false', object: '{}', array
 
 export const title = 'Row';
 
-export function mount(root, { parts: [table = 'kv', key = null], query }) {
+export function mount(root, { parts: [table = 'kv', ...names], query }) {
+  // Links escape a key's slashes, but people who type an address do not.
+  const key = names.length === 0 ? null : names.join('/');
   const ending = new AbortController();
   const { signal } = ending;
   const [isJson, isNew] = [table !== 'kv', key === null];

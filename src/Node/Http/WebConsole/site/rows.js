@@ -1,7 +1,7 @@
 // The rows of a table, folder by folder and page by page, in one picture.
 
 import { exact, get, newKey, refusal, rowPath, rowsPath } from './api.js';
-import { folderCrumbs, folderOf, linkTo, rowsLink, valueOf } from './cells.js';
+import { folderCrumbs, folderOf, keyText, linkTo, rowsLink, valueOf } from './cells.js';
 import { copiesPanel } from './copies.js';
 import { placementPanel } from './placement.js';
 import { confirm } from './dialog.js';
@@ -225,7 +225,7 @@ export function mount(root, { parts: [stated], query }) {
             { class: 'named' },
             h('input', {
               type: 'checkbox',
-              'aria-label': `Select ${visible(short(row.key, 100))}`,
+              'aria-label': `Select ${visible(short(keyText(row), 100))}`,
               onchange: ({ target }) => {
                 chosen[target.checked ? 'add' : 'delete'](row);
                 count();
@@ -273,7 +273,7 @@ export function mount(root, { parts: [stated], query }) {
       await confirm(
         `Delete ${many(rows.length, 'row')} of ${table}?`,
         [
-          short(rows.map(row => row.key).join(', '), 300),
+          short(rows.map(keyText).join(', '), 300),
           definition.leaderless
             ? 'They go one by one, up to the first that has changed since it was shown. This table keeps no history.'
             : 'They go together, unless one has changed since it was shown.',

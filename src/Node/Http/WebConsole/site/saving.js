@@ -86,12 +86,17 @@ export function rowWriter(view) {
       }
       const kept = now === null ? '' : keeping(now.expiry);
       const isPermanent = kept === '' && (now !== null || view.expires());
-      return change('PUT', path() + (copies.query() ?? (isPermanent ? copies.never() : kept)), headers, mine, seen);
+      const query = copies.query() ?? (isPermanent ? copies.never() : kept);
+      const unleased = now?.expiry.ttlMs ? path() + keeping({ ttlMs: now.expiry.ttlMs }) : null;
+      return change('PUT', path() + query, headers, mine, seen, unleased);
     });
   }
 
-  /** Sends a change and says what came of it; sent again under the same key, it is done once. */
-  async function change(method, at, headers, mine, seen) {
+  /**
+   * Sends a change and says what came of it; sent again under the same key, it is done once.
+   * @param unleased the address for a row whose home is another site: it takes a ttl, but no lease of this site
+   */
+  async function change(method, at, headers, mine, seen, unleased = null) {
     try {
       const answer = await send(method, at, { body: mine ? new Blob([mine.raw]) : undefined, headers, signal });
       await view.changed(method, answer, JSON.parse(await whole(answer, 'text')));
@@ -99,15 +104,12 @@ export function rowWriter(view) {
       if (failure instanceof Refusal && failure.status === 412) {
         const now = await fetchRow(path(), signal);
         tell(now?.tag === seen?.tag ? refusalNotice(failure) : overtaken(mine, seen, now));
+      } else if (unleased && failure.status === 400 && failure.problem.field === 'lease') {
+        await change(method, unleased, headers, mine, seen);
       } else if (failure instanceof NoAnswer || failure.isUnknown) {
         // A table without a leader keeps no keys, and refuses a repeat that would count twice in a sum.
-        tell(
-          unknown(failure, () =>
-            alone(() =>
-              change(method, at, isCopied ? { ...headers, 'Idempotency-Repeat': 'true' } : headers, mine, seen),
-            ),
-          ),
-        );
+        const repeated = isCopied ? { ...headers, 'Idempotency-Repeat': 'true' } : headers;
+        tell(unknown(failure, () => alone(() => change(method, at, repeated, mine, seen, unleased))));
       } else {
         tell(refusalNotice(failure));
       }

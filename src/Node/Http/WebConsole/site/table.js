@@ -81,6 +81,8 @@ export function mount(root, { parts: [stated] }) {
       placeholder: 'eu, us',
     });
     const rule = select('conflicts', RULES, was.conflicts);
+    const devices = h('input', { type: 'checkbox', checked: was.conflicts === 'merge' });
+    const offline = h('label', { class: 'inline' }, devices, 'Merge writes of offline devices as sums, sets and maps');
     const homesWere = Object.entries(was.home ?? {})
       .map(([prefix, site]) => `${prefix}=${site}`)
       .join('\n');
@@ -160,6 +162,7 @@ export function mount(root, { parts: [stated] }) {
             ),
           ),
           options,
+          offline,
         ),
         h(
           'section',
@@ -197,8 +200,17 @@ export function mount(root, { parts: [stated] }) {
       rule.value = rule.selectedOptions[0]?.disabled ? 'newest' : rule.value;
       parts.forEach(([part, applies]) => set(part, 'hidden', !applies()));
       set(options, 'hidden', kind() === 'leader');
+      set(offline, 'hidden', kind() !== 'leader');
       set(limits, 'hidden', kind() === 'leaderless');
-      columns.showMerges(kind() !== 'leader' && rule.value === 'merge');
+      columns.showMerges(conflicts() === 'merge');
+    }
+
+    /** With one leader, only the writes of devices can conflict. */
+    function conflicts() {
+      if (kind() === 'leader') {
+        return devices.checked ? 'merge' : undefined;
+      }
+      return rule.value;
     }
 
     function definition() {
@@ -230,11 +242,11 @@ export function mount(root, { parts: [stated] }) {
         new Map([
           ...texts,
           ...quota,
-          ['columns', columns.json(kind() !== 'leader' && rule.value === 'merge')],
+          ['columns', columns.json(conflicts() === 'merge')],
           ['key', kind() === 'leaderless' ? undefined : JSON.stringify(keys.value)],
           ['leaderless', kind() === 'leaderless' ? objectOf(quorums) : undefined],
           ['sites', kind() === 'shared' ? JSON.stringify([...shared]) : unshared],
-          ['conflicts', kind() === 'leader' ? undefined : JSON.stringify(rule.value)],
+          ['conflicts', JSON.stringify(conflicts())],
           ['home', kind() === 'shared' && rule.value === 'home' ? home : undefined],
         ]),
       );

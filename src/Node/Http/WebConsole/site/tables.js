@@ -16,7 +16,11 @@ export function mount(root) {
   const list = grid(
     'Tables',
     [
-      { name: 'Table', cell: table => h('a', { class: 'key', href: rowsLink(table.name) }, table.name) },
+      {
+        name: 'Table',
+        class: 'wraps',
+        cell: table => h('a', { class: 'key', href: rowsLink(table.name) }, table.name),
+      },
       { name: 'Kind', cell: kindOf },
       { name: 'Columns', class: 'wraps', cell: columnsOf },
       {

@@ -48,7 +48,7 @@ function ask(tried) {
     function close(given) {
       dialog.close();
       dialog.remove();
-      back?.focus?.();
+      (back === document.body ? document.querySelector('main h1') : back)?.focus();
       isDeclined = !given;
       if (given) {
         token = given;
