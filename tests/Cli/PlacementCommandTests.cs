@@ -23,6 +23,7 @@ public sealed class PlacementCommandTests
 
         Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("table", "placement", "carts", "--wait"));
         Assert.Equal(isInteractive, prompt.Error.Contains("\r 50 %,    4 partitions move", StringComparison.Ordinal));
+        Assert.Equal(!isInteractive, prompt.Out.StartsWith("n4\tn4\t0\t8\t0\n", StringComparison.Ordinal));
         Assert.Contains("16 partitions, settled", prompt.Out, StringComparison.Ordinal);
     }
 

@@ -9,22 +9,24 @@ internal static class ExitCodesCommand
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
         var command = new Command("exit-codes", "Lists the exit codes and their meaning.");
-        command.SetAction(parsed =>
+        command.SetAction(CommandContext.Action(terminal, globals, async context =>
         {
-            if (parsed.GetValue(globals.Json))
+            if (context.Json)
             {
                 ExitCodeLine[] all = [.. ExitCodes.All.Select(known => new ExitCodeLine(known.Code, known.Meaning))];
-                terminal.Out.WriteLine(JsonSerializer.Serialize(all, CliJson.Readable.ExitCodeLineArray));
+                await terminal.Out.WriteLineAsync(JsonSerializer.Serialize(all, CliJson.Readable.ExitCodeLineArray));
                 return ExitCodes.Ok;
             }
 
+            var list = new ListOutput(context, "exit codes", ">code", "meaning");
             foreach (var (code, meaning) in ExitCodes.All)
             {
-                terminal.Out.WriteLine($"{code,3}  {meaning}");
+                list.Add([Numbers.Show(code), meaning], $"{code,3}  {meaning}");
             }
 
+            list.End();
             return ExitCodes.Ok;
-        });
+        }));
         return command;
     }
 }

@@ -11,6 +11,9 @@ internal static class Listing
     /// <summary>How many rows a person is shown who did not say how many.</summary>
     private const int Screenful = 100;
 
+    /// <summary>A person is shown so many characters of a key: one of kv could fill thousands of lines.</summary>
+    private const int LongestKey = 256;
+
     /// <summary>So many characters are printed at once.</summary>
     private const int AtOnce = 32 << 10;
 
@@ -31,7 +34,7 @@ internal static class Listing
     internal static Task<int> ShowAsync(
         CommandContext context, RangeQuery query, Func<RangeQuery, IAsyncEnumerable<Row>> list, bool asJson) =>
         context.Json ? JsonAsync(context, query, list(query), asJson)
-        : context.Terminal.IsInteractive ? TableAsync(context, query, list)
+        : context.Terminal.IsInteractive ? TableAsync(context, query, list, asJson)
         : LinesAsync(context, query, list(query));
 
     private static Task<int> JsonAsync(CommandContext context, RangeQuery query, IAsyncEnumerable<Row> rows, bool asJson) =>
@@ -69,11 +72,11 @@ internal static class Listing
     }
 
     private static async Task<int> TableAsync(
-        CommandContext context, RangeQuery query, Func<RangeQuery, IAsyncEnumerable<Row>> list)
+        CommandContext context, RangeQuery query, Func<RangeQuery, IAsyncEnumerable<Row>> list, bool asJson)
     {
         // One row more than shown tells whether there are more.
         var rows = await list(query with { Limit = query.Limit ?? Screenful + 1 })
-            .Select(row => (Row: row with { Value = default }, Preview: RowText.Preview(row.Value, 60)))
+            .Select(row => (Row: row with { Value = default }, Preview: RowText.Preview(row.Value, 60, asJson)))
             .ToListAsync(context.Cancellation);
         var more = query.Limit is null && rows.Count > Screenful;
         var shown = more ? Screenful : rows.Count;
@@ -85,7 +88,7 @@ internal static class Listing
         {
             string?[] cells =
             [
-                RowText.Escaped(row.Key),
+                RowText.Shortened(RowText.Escaped(row.Key), LongestKey),
                 row.Revision.ToString(CultureInfo.InvariantCulture),
                 row.Version.ToString(CultureInfo.InvariantCulture),
                 expires ? RowText.Expiry(row) : null,

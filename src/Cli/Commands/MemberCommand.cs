@@ -209,7 +209,8 @@ internal static class MemberCommand
         }
 
         var canvas = context.Terminal.Canvas;
-        canvas.Write(canvas.Fitting(TableOf(info, isShort: false), TableOf(info, isShort: true)));
+        canvas.Write(canvas.Fitting(
+            TableOf(info, isShort: false), TableOf(info, isShort: true), TableOf(info, isShort: true, hasPeer: false)));
         if (!info.Committed)
         {
             await context.Terminal.Error.WriteLineAsync("raftctl: this is not committed yet, and may still change back.");
@@ -218,10 +219,11 @@ internal static class MemberCommand
         return ExitCodes.Ok;
     }
 
-    private static Table TableOf(MembershipInfo info, bool isShort)
+    private static Table TableOf(MembershipInfo info, bool isShort, bool hasPeer = true)
     {
         var table = new Table().Border(TableBorder.Rounded).AddColumns("member", "role").AddColumns(isShort ? [] : ["promotion"])
-            .AddNumbers(isShort ? ["lag", "heard of"] : ["match", "lag", "last contact"]).AddColumns("http", "peer");
+            .AddNumbers(isShort ? ["lag", "heard of"] : ["match", "lag", "last contact"])
+            .AddColumns(hasPeer ? ["http", "peer"] : ["http"]);
         var isPlaced = info.Members.Any(member => (member.Zone ?? (object?)member.Weight) is not null);
         _ = table.AddColumns(isPlaced ? ["zone", "weight"] : []);
         foreach (var member in info.Members)
@@ -229,6 +231,7 @@ internal static class MemberCommand
             var isLearner = member.Role == "learner";
             string[] promotion = isShort ? [] : [isLearner ? Markup.Escape(member.Promote ?? "-") : ""];
             string[] match = isShort ? [] : [Numbers.Show(member.MatchIndex)];
+            string[] peer = hasPeer ? [Markup.Escape(member.Peer ?? "-")] : [];
             string[] place = isPlaced ? [Markup.Escape(member.Zone ?? "-"), Numbers.Show(member.Weight)] : [];
             _ = table.AddRow([
                 Markup.Escape(member.Id),
@@ -238,7 +241,7 @@ internal static class MemberCommand
                 Numbers.Show(member.Lag),
                 member.LastContactMs is { } ms ? Durations.Short(TimeSpan.FromMilliseconds(ms)) : "never",
                 Markup.Escape(member.Url?.GetLeftPart(UriPartial.Authority) ?? "-"),
-                Markup.Escape(member.Peer ?? "-"),
+                .. peer,
                 .. place]);
         }
 

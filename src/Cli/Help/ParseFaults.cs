@@ -148,6 +148,13 @@ internal static class ParseFaults
     /// <summary>The parser names the program's own types where a value does not fit.</summary>
     private static string Reworded(ParseError error)
     {
+        if (error.SymbolResult is CommandResult { Parent: not null, Command: var group }
+            && error.Message.StartsWith("Required command", StringComparison.Ordinal))
+        {
+            var names = group.Subcommands.Where(static each => !each.Hidden).Select(static each => each.Name);
+            return $"'{group.Name}' needs a command: {string.Join(", ", names)}";
+        }
+
         if (!error.Message.StartsWith("Cannot parse argument", StringComparison.Ordinal))
         {
             return error.Message;

@@ -49,6 +49,16 @@ internal sealed class ProgressLine(Terminal terminal)
         return await work;
     }
 
+    /// <summary>Shows the last state, if any was shown, and leaves the line.</summary>
+    internal void End(Func<double, FormattableString> text)
+    {
+        if (Interlocked.Exchange(ref _shown, 0) != 0)
+        {
+            Show(text);
+            terminal.Error.WriteLine();
+        }
+    }
+
     /// <summary>Leaves the line.</summary>
     internal void End()
     {

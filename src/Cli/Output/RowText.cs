@@ -68,15 +68,27 @@ internal static class RowText
     }
 
     /// <summary>A value on one line, at most so many characters: control characters escaped, binary as its size.</summary>
-    internal static string Preview(ReadOnlyMemory<byte> value, int most)
+    internal static string Preview(ReadOnlyMemory<byte> value, int most, bool isJson)
     {
         if (!Utf8.IsValid(value.Span))
         {
             return $"({value.Length} bytes)";
         }
 
-        var line = Escaped(Encoding.UTF8.GetString(value.Span));
-        return line.Length <= most ? line : string.Concat(line.AsSpan(0, most - 1), "…");
+        // JSON has its escapes already: doubled, they would stand for another text.
+        var text = Encoding.UTF8.GetString(value.Span);
+        return Shortened(isJson ? text : Escaped(text), most);
+    }
+
+    /// <summary>At most so many characters of a line, and no half of one.</summary>
+    internal static string Shortened(string line, int most)
+    {
+        if (line.Length <= most)
+        {
+            return line;
+        }
+
+        return string.Concat(line.AsSpan(0, char.IsLowSurrogate(line[most - 1]) ? most - 2 : most - 1), "…");
     }
 
     /// <summary>A value as one field of a tab separated line, from which it can be had back: binary as <c>base64:…</c>.</summary>

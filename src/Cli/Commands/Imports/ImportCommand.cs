@@ -82,29 +82,44 @@ internal static class ImportCommand
                 await using var source = name == "-"
                     ? terminal.In
                     : await InputFile.OpenAsync(name, context.Cancellation);
+                long? total = null;
                 if (name != "-" && source.CanSeek)
                 {
-                    await CheckAsync(source, parsed.GetValue(format), plan, context.Cancellation);
+                    total = await new ProgressLine(terminal).WhileAsync(
+                        Task.Run(() => CheckAsync(source, parsed.GetValue(format), plan, context.Cancellation)),
+                        static () => "checking the file");
                     source.Position = 0;
                 }
 
                 await using var text = await InputText.Utf8Async(source, context.Cancellation);
-                return await new ImportRun(context, client, plan).WriteAsync(new ImportReader(text, parsed.GetValue(format)), AtOnce);
+                return await new ImportRun(context, client, plan, total)
+                    .WriteAsync(new ImportReader(text, parsed.GetValue(format)), AtOnce);
             },
             static options => options with { GatherWrites = true }));
         return command;
     }
 
     /// <summary>Reads a file to its end, so that what is wrong with it is told before anything is written.</summary>
-    private static async Task CheckAsync(Stream source, ImportFormat? format, ImportPlan plan, CancellationToken cancellation)
+    /// <returns>How many rows are to be written.</returns>
+    private static async Task<long> CheckAsync(
+        Stream source, ImportFormat? format, ImportPlan plan, CancellationToken cancellation)
     {
+        var rows = 0L;
         await using var text = await InputText.Utf8Async(source, cancellation);
         await foreach (var row in new ImportReader(text, format).ReadAsync(cancellation))
         {
-            if (!plan.SkipsRefused && plan.Means(row) && !plan.LeavesOut(row) && plan.FaultOf(row) is { } fault)
+            if (!plan.Means(row) || plan.LeavesOut(row))
+            {
+                continue;
+            }
+
+            rows++;
+            if (!plan.SkipsRefused && plan.FaultOf(row) is { } fault)
             {
                 throw new InvalidDataException($"{ImportRun.Place(row)} can't be written, and so nothing was: {fault}");
             }
         }
+
+        return rows;
     }
 }

@@ -38,8 +38,8 @@ internal sealed record ImportPlan(string? Table, string Prefix, string? To, bool
     internal string KeyOf(ImportedRow row) => To is null ? row.Key : To + row.Key[Prefix.Length..];
 }
 
-/// <summary>One import: what was written, and what was not.</summary>
-internal sealed class ImportRun(CommandContext context, RaftClusterClient client, ImportPlan plan)
+/// <summary>One import: what was written, and what was not. Only a file has a known total of rows.</summary>
+internal sealed class ImportRun(CommandContext context, RaftClusterClient client, ImportPlan plan, long? total)
 {
     /// <summary>Nodes take no shorter time to live.</summary>
     private static readonly TimeSpan _shortestLife = TimeSpan.FromMilliseconds(100);
@@ -50,6 +50,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     // The later of two rows with one key counts: it waits until the earlier one is written.
     private readonly ConcurrentDictionary<string, Task> _underWay = new(StringComparer.Ordinal);
 
+    private long _tried;
     private long _written;
     private long _kept;
     private long _leased;
@@ -77,7 +78,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             broken = failed;
         }
 
-        _progress.End();
+        _progress.End(Progress);
         if ((_stop?.Failure ?? broken) is { } failure)
         {
             await context.Terminal.Error.WriteLineAsync(WhereItEnded(failure));
@@ -141,6 +142,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             if (_stop is null)
             {
                 await TryAsync(write);
+                _ = Interlocked.Increment(ref _tried);
             }
         }
         finally
@@ -149,8 +151,12 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             write.End.SetResult();
         }
 
-        _progress.Show(seconds => $"{_written:N0} rows, {_written / seconds:N0}/s");
+        _progress.Show(Progress);
     }
+
+    private FormattableString Progress(double seconds) => total is null
+        ? (FormattableString)$"{_tried:N0} rows, {_tried / seconds:N0}/s"
+        : $"{_tried:N0} of {total:N0} rows, {_tried / seconds:N0}/s";
 
     private async Task TryAsync(Writing write)
     {

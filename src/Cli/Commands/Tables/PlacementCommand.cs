@@ -2,7 +2,6 @@ using System.CommandLine;
 using System.Globalization;
 using System.Text.Json;
 using RaftCluster.Client;
-using Spectre.Console;
 
 namespace RaftCluster.Cli;
 
@@ -139,16 +138,15 @@ internal static class PlacementCommand
             return;
         }
 
-        var table = new Table().Border(TableBorder.Rounded).AddColumns("member", "zone").AddNumbers(
-            ["weight", "partitions", "incoming"]);
+        var list = new ListOutput(context, "members", "member", "zone", ">weight", ">partitions", ">incoming");
         foreach (var member in placement.Members)
         {
-            _ = table.AddRow(
-                Markup.Escape(member.Node), Markup.Escape(member.Zone), Numbers.Show(member.Weight),
-                Numbers.Show(member.Partitions), Numbers.Show(member.Incoming));
+            list.Add([
+                member.Node, member.Zone, Numbers.Show(member.Weight), Numbers.Show(member.Partitions),
+                Numbers.Show(member.Incoming)]);
         }
 
-        context.Terminal.Canvas.Write(table);
+        list.End();
         await context.Terminal.Out.WriteLineAsync(Summary(placement));
         foreach (var warning in placement.Warnings)
         {

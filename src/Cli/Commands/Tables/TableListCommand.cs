@@ -17,7 +17,8 @@ internal static class TableListCommand
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
             var list = new ListOutput(context, "tables", "table", "kind", ">rows", ">size", "columns");
-            foreach (var table in await client.Tables.ListAsync(cancellation: context.Cancellation))
+            var tables = await client.Tables.ListAsync(cancellation: context.Cancellation);
+            foreach (var table in tables)
             {
                 if (context.Json)
                 {
@@ -34,6 +35,12 @@ internal static class TableListCommand
             }
 
             list.End();
+            if (terminal.IsInteractive && !context.Json && tables.Any(static table => table.Leaderless is not null))
+            {
+                await terminal.Error.WriteLineAsync(
+                    "'raftctl table copies NAME' counts the rows of a table without a leader.");
+            }
+
             return ExitCodes.Ok;
         }));
         return command;
