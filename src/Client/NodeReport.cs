@@ -48,6 +48,9 @@ public sealed record NodeReport
     /// <summary>The time of the cluster's first write; null if it knows none.</summary>
     public DateTimeOffset? FirstWriteAt { get; init; }
 
+    /// <summary>The time of the last write that it has applied; null for none.</summary>
+    public DateTimeOffset? LastWriteAt { get; init; }
+
     /// <summary>Its copy of the tables without a leader; null when there is no such table.</summary>
     public CopiesInfo? Copies { get; init; }
 

@@ -19,7 +19,8 @@ public sealed class DoctorTests
         { "no leader", "leader", "Critical", "no reachable node leads" },
         { "other leader", "leader", "Warning", "does not know n1 as the leader, but n9" },
         { "diverged", "replicas", "Critical", "at revision 40 the state hashes differ" },
-        { "began anew", "replicas", "Critical", "n3 has the history that began at" },
+        { "began anew", "replicas", "Critical", "an older history is on n2, n3" },
+        { "most wiped", "quorum", "Critical", "2 have empty folders" },
         { "clock", "clock", "Warning", "n1's and n3's are 4 s apart" },
         { "clock far", "clock", "Critical", "40 s apart" },
         { "version", "version", "Warning", "n3: 0.9.0, protocol 3" },
@@ -171,7 +172,7 @@ public sealed class DoctorTests
             AppliedIndex = ill == "behind" && third ? 10_000 : 30_000,
             Revision = 40,
             StateHash = ill == "diverged" && third ? "bb" : "aa",
-            LastIndex = ill == "wiped" && third ? 0 : 5,
+            LastIndex = (ill == "wiped" && third) || (ill == "most wiped" && id != "n1") ? 0 : 5,
             Rebuilding = ill == "rebuilding" && third ? "it lost its log" : null,
             Drained = ill == "drained" && third,
             Members =
@@ -205,7 +206,13 @@ public sealed class DoctorTests
                 }
                 : null,
             Now = _now,
-            FirstWriteAt = _now.AddDays(ill == "began anew" && third ? -9 : -1),
+            FirstWriteAt = (ill, id) switch
+            {
+                ("began anew", "n2") => null, // It was upgraded.
+                ("began anew", "n3") => _now.AddDays(-9),
+                _ => _now.AddDays(-1),
+            },
+            LastWriteAt = ill == "began anew" && id != "n1" ? _now.AddDays(-5) : _now,
             ClockSource = ill == "clock source" && third ? "hpet" : "tsc",
             Sync = ill switch
             {

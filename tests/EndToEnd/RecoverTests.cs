@@ -140,6 +140,12 @@ public sealed class RecoverTests : ClusterTests
                 .Contains("began anew", StringComparison.Ordinal));
         await TestCluster.KillAsync(Cluster.Nodes);
 
+        // It never chooses the new cluster's folder over the survivor's.
+        var mixed = await RecoverAsync($"{wiped[0].Settings.Data},{survivor.Settings.Data}");
+        Assert.True(
+            mixed.Error.Contains("two histories", StringComparison.Ordinal)
+            || mixed.Out.Contains($"{survivor.Settings.Data}   <- the newest", StringComparison.Ordinal),
+            mixed.Out);
         (await RecoverAsync(survivor.Settings.Data, "--i-accept-data-loss")).Succeeds();
         await using var recovered = new NodeProcess(survivor.Settings with { Members = null });
         recovered.Start();

@@ -57,8 +57,13 @@ internal static class ClusterChecks
             .Select(patient => patient.Name).Intersect(voters).Count();
         var quorum = (voters.Count / 2) + 1;
         var said = $"{up} of {voters.Count} voters work, {quorum} are needed";
+        var empty = patients.Count(patient => hasBegun && patient.View.Status?.LastIndex == 0);
         yield return (up - quorum, voters.Count) switch
         {
+            ( < 0, _) when voters.Count - empty < quorum => new Finding(
+                Severity.Critical, check, null, $"{said}: {empty} have empty folders, and give no vote",
+                "Start them on their old disks. If those are lost, stop the empty nodes first, and then run "
+                + "'raftctl recover' on the folders that are left."),
             ( < 0, _) => new Finding(
                 Severity.Critical, check, null, $"{said}: nothing can be written, and no fresh read answered",
                 "Start the nodes that are away; none of the data is lost by waiting."),
@@ -102,29 +107,30 @@ internal static class ClusterChecks
     /// <summary>It replaces the comparison of replicas, whose advice would destroy the older history.</summary>
     private static Finding? TwoHistories(IReadOnlyList<Patient> patients)
     {
-        var written = patients.Where(patient => patient.Report?.FirstWriteAt is not null)
-            .OrderBy(patient => patient.Report!.FirstWriteAt).ToList();
-        if (written is not [var oldest, ..])
+        var began = patients.Max(patient => patient.Report?.FirstWriteAt);
+        var older = patients.Where(patient => EarliestWrite(patient) < began).ToList();
+        if (older is [] && patients.Any(LeadsWithoutWrites))
         {
-            return null;
+            older = [.. patients.Where(one => EarliestWrite(one) is not null && one.View.Status!.Leader is null)];
         }
 
-        var began = oldest.Report!.FirstWriteAt;
-        var other = written.Find(patient => patient.Report!.FirstWriteAt != began)
-            ?? patients.FirstOrDefault(LeadsWithoutWrites);
-        return other is null
+        var names = string.Join(", ", older.Select(patient => patient.Name));
+        return older is []
             ? null
             : new Finding(
                 Severity.Critical, "replicas", null,
-                $"{oldest.Name} has the history that began at {began:u}, and {other.Name} has another: "
-                + "a majority began anew with empty folders",
-                $"To keep the older data, stop all nodes and run 'raftctl recover' on {oldest.Name}'s folder. "
-                + "To keep the newer, empty the older folders.");
+                $"an older history is on {names}: a majority began anew with empty folders",
+                $"To keep the older data, stop all nodes and give 'raftctl recover' all folders of {names}, and of "
+                + "survivors that are down: it chooses the fullest. To keep the newer data, empty those folders.");
+
+        // A node that was upgraded does not know the first write.
+        static DateTimeOffset? EarliestWrite(Patient patient) =>
+            patient.Report?.FirstWriteAt ?? patient.Report?.LastWriteAt;
 
         // A leader that has applied its whole log would know the write.
-        bool LeadsWithoutWrites(Patient patient) =>
-            patient is { View.Status: { Role: "leader", Revision: 0 } own, Report.FirstWriteAt: null }
-            && own.AppliedIndex == own.LastIndex && oldest.View.Status!.Leader is null;
+        static bool LeadsWithoutWrites(Patient patient) =>
+            patient is { View.Status: { Role: "leader", Revision: 0 } own, Report: not null }
+            && own.AppliedIndex == own.LastIndex && EarliestWrite(patient) is null;
     }
 
     private static IEnumerable<Finding> Replicas(IReadOnlyList<Patient> patients)

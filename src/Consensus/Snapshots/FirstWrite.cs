@@ -48,6 +48,11 @@ internal sealed class FirstWrite
     /// <summary>Its time; 0 if it is not known.</summary>
     public long Time => _noted.Time;
 
+    /// <summary>The time that a folder notes; 0 for none. It changes nothing.</summary>
+    /// <exception cref="DiskException">The disk failed.</exception>
+    public static long TimeIn(IDisk disk, string data) =>
+        SmallFile.Read(disk, Path.Combine(data, FileName)) is { } bytes ? Decode(bytes)?.Time ?? 0 : 0;
+
     /// <summary>What a node whose rows are at this position knows of its history.</summary>
     public Lineage LineageAt(AppliedPosition applied) => _noted switch
     {

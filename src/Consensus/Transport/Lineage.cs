@@ -13,13 +13,16 @@ namespace RaftCluster.Node.Consensus.Transport;
 internal readonly record struct Lineage(long Began, long Reached, long Unwritten = 0)
 {
     /// <summary>Whether the node knows of a committed write.</summary>
-    public bool HasWrites => Began > 0 || Reached > 0;
+    public bool HasWrites => Earliest > 0;
+
+    /// <summary>The time of the earliest committed write that it knows; 0 for none.</summary>
+    public long Earliest => Began > 0 ? Began : Reached;
 
     /// <summary>Whether the two can't be of one history.</summary>
     public bool Contradicts(Lineage other) =>
         Precedes(other) || other.Precedes(this) || LacksFirstWriteOf(other) || other.LacksFirstWriteOf(this);
 
-    private bool Precedes(Lineage other) => (Began > 0 ? Began : Reached) is > 0 and var time && time < other.Began;
+    private bool Precedes(Lineage other) => HasWrites && Earliest < other.Began;
 
     private bool LacksFirstWriteOf(Lineage other) =>
         !HasWrites && other is { Began: > 0, Unwritten: > 0 } && Unwritten > other.Unwritten;

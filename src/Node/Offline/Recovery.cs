@@ -36,6 +36,11 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
         .Where(folder => !folder.IsUsable && folder.Last.Index > 0)
         .FirstOrDefault(folder => Newest is not { } newest || Rank(folder).CompareTo(Rank(newest)) > 0);
 
+    /// <summary>The folders that have another history than <see cref="Newest"/>.</summary>
+    public List<SurvivingFolder> Apart => field ??= Newest is { } newest
+        ? [.. folders.Where(folder => folder.IsUsable && folder != newest && newest.IsApartFrom(folder))]
+        : [];
+
     /// <summary>Why nothing can be made of them; null when something can.</summary>
     public string? Refusal()
     {
@@ -53,7 +58,15 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
             .Select(folder => $"{folder.Identity!.ClusterId}, epoch {folder.Identity.Epoch}")
             .Distinct()
             .ToList();
-        return clusters.Count > 1 ? $"these folders are of different clusters: {string.Join("; ", clusters)}" : null;
+        if (clusters.Count > 1)
+        {
+            return $"these folders are of different clusters: {string.Join("; ", clusters)}";
+        }
+
+        return Apart is []
+            ? null
+            : "these folders have two histories, because a majority began anew with empty folders. Name only those "
+                + $"of the one that you want to keep: {string.Join("; ", folders.Select(DescribeHistory))}";
     }
 
     /// <summary>Does it.</summary>
@@ -176,4 +189,8 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
             json.WriteString("chosen", chosen.Path);
             RecoveryReport.Write(json, this);
         }) + "\n");
+
+    private static string DescribeHistory(SurvivingFolder folder) => folder.Lineage is { HasWrites: true } lineage
+        ? $"{folder.Path} has a write of {DateTimeOffset.UnixEpoch.AddMicroseconds(lineage.Earliest):u}"
+        : $"{folder.Path} knows no write";
 }

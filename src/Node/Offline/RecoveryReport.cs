@@ -11,7 +11,8 @@ internal static class RecoveryReport
     {
         foreach (var folder in recovery.Folders)
         {
-            output.WriteLine($"folder     {folder.Path}{(folder == recovery.Newest ? "   <- the newest that can be used" : "")}");
+            var isChosen = folder == recovery.Newest && recovery.Apart is [];
+            output.WriteLine($"folder     {folder.Path}{(isChosen ? "   <- the newest that can be used" : "")}");
             if (folder.Identity is { } identity)
             {
                 output.WriteLine($"node       {identity.Node} of cluster {identity.Cluster}, {identity.ClusterId}, epoch {identity.Epoch}");
@@ -60,7 +61,7 @@ internal static class RecoveryReport
         {
             json.WriteStartObject();
             json.WriteString("folder", folder.Path);
-            json.WriteBoolean("newest", folder == recovery.Newest);
+            json.WriteBoolean("newest", folder == recovery.Newest && recovery.Apart is []);
             json.WriteBoolean("usable", folder.IsUsable);
             json.WriteString("node", folder.Identity?.Node);
             json.WriteString("clusterId", folder.Identity?.ClusterId);

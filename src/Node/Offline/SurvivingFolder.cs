@@ -5,6 +5,7 @@ using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Faults;
 using RaftCluster.Node.LogTool;
 using RaftCluster.StateMachine;
@@ -32,6 +33,9 @@ internal sealed record SurvivingFolder(string Path)
 
     /// <summary>What of that was applied to the rows on the disk; the rest is applied at the next start.</summary>
     public StoreSurvey? Rows { get; init; }
+
+    /// <summary>What it knows of its history.</summary>
+    public Lineage Lineage { get; init; }
 
     /// <summary>Which folder has the rows, and whether the node was being rebuilt.</summary>
     public StorePointer? Pointer { get; init; }
@@ -76,6 +80,21 @@ internal sealed record SurvivingFolder(string Path)
         var note = EntryCodec.EncodeTransaction(Notes.NoteEtcdClients);
         return Rows!.HasEtcdClients || LogTool.LogLocation.Find(Path, out _)!.Read()
             .Any(finding => finding is LogFinding.Written written && written.Entry.Payload.Span.IndexOf(note) >= 0);
+    }
+
+    /// <summary>Whether this folder, whose log is the newer one, is of another history than that one.</summary>
+    /// <exception cref="IOException">The log can't be read.</exception>
+    public bool IsApartFrom(SurvivingFolder other)
+    {
+        if (Lineage.HasWrites || !other.Lineage.HasWrites)
+        {
+            return Lineage.Contradicts(other.Lineage);
+        }
+
+        // Within one history, the newer log has every committed write.
+        return !LogTool.LogLocation.Find(Path, out _)!.Read().Any(finding =>
+            finding is LogFinding.Written { Entry: { Kind: LogEntryKind.Command, Payload: var entry } }
+            && EntryCodec.ReadHeader(entry.Span).Time <= other.Lineage.Earliest);
     }
 
     private SurvivingFolder With(string fault) => this with { Faults = Faults.Add(fault) };
@@ -123,7 +142,8 @@ internal sealed record SurvivingFolder(string Path)
 
         // A snapshot's installation that was cut off is finished by the next start: the rows hold more than the log.
         var last = pointer.Index > Last.Index && rows.Position.Index >= pointer.Index ? new LogPlace(pointer.Index, pointer.Term) : Last;
-        found = found with { Rows = rows, Last = last };
+        var lineage = new Lineage(FirstWrite.TimeIn(LocalDisk.Instance, Path), rows.Position.Time);
+        found = found with { Rows = rows, Last = last, Lineage = lineage };
         return rows.Position.Index > last.Index
             ? found.With($"its rows stand at entry {rows.Position.Index}, and its log ends at {last.Index}: the log lost its end")
             : found;

@@ -21,6 +21,7 @@ internal sealed record NodeBody(
     HistoryBody History,
     [Described("The time of the cluster's first write, if it knows one. Different times mean two histories.")]
     DateTimeOffset? FirstWriteAt,
+    [Described("The time of the last write that it has applied, if any.")] DateTimeOffset? LastWriteAt,
     [Described("The copy of the tables without a leader, if there are any.")] OwnCopyBody? Copies,
     [Described("The certificate that it shows; null without TLS.")][property: JsonIgnore(Condition = Never)] CertificateBody? Certificate,
     decimal ElectionTimeoutMs,

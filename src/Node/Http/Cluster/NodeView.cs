@@ -57,9 +57,8 @@ internal static class NodeView
             Sync: LatencyBody.Of(api.Diagnosis.Syncs.Read()),
             Peers: [.. peers.Select(peer => new PeerBody(peer.Member.Id, LatencyBody.Of(peer.RoundTrips?.Read())))],
             History: new(history.Oldest, history.Newest, history.OldestAt),
-            FirstWriteAt: status.FirstWriteTime > 0
-                ? DateTimeOffset.UnixEpoch.AddTicks(status.FirstWriteTime * TimeSpan.TicksPerMicrosecond)
-                : null,
+            FirstWriteAt: TimeOf(status.FirstWriteTime),
+            LastWriteAt: TimeOf(api.Store.Applied.Time),
             Copies: ReadCopy(api),
             Certificate: options.Security.Certificates?.Own is { } own ? new(own.Subject, own.NotBefore.ToUniversalTime(), own.NotAfter.ToUniversalTime()) : null,
             ElectionTimeoutMs: LatencyBody.Milliseconds(options.ElectionTimeout),
@@ -69,6 +68,9 @@ internal static class NodeView
             KeepRevisions: options.KeepRevisions,
             Options: options.StatedValues.ToDictionary(option => option.Name, option => ShownOptions.Show(option.Name, option.Value)));
     }
+
+    private static DateTimeOffset? TimeOf(long microseconds) =>
+        microseconds > 0 ? DateTimeOffset.UnixEpoch.AddTicks(microseconds * TimeSpan.TicksPerMicrosecond) : null;
 
     private static OwnCopyBody? ReadCopy(HttpServices api) => api.Leaderless is not { Tables.Leaderless.Count: > 0, Waiting: var waiting } node ? null : new(
         node.Incomplete,
