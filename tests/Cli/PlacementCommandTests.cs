@@ -28,15 +28,16 @@ public sealed class PlacementCommandTests
     }
 
     [Theory]
-    [InlineData(1, true)]
-    [InlineData(0, false)]
-    public async Task A_removal_is_asked_for_again_while_partitions_move(int moving, bool isRemoved)
+    [InlineData(1, 8, true)]
+    [InlineData(0, 0, true)] // It hands its last rows over.
+    [InlineData(0, 8, false)]
+    public async Task A_removal_is_asked_for_again_while_partitions_move(int moving, int held, bool isRemoved)
     {
         await using var node = await FakeNode.StartAsync();
         var asked = 0;
         _ = node.On("GET", "/v1/cluster", 200, """{"id":"c","node":"n1","role":"leader","leader":null,"members":[]}""")
             .On("GET", "/v1/tables", 200, """{"items":[{"name":"carts","leaderless":{"partitions":16}}]}""")
-            .On("GET", Path, 200, Placement(moving))
+            .On("GET", Path, 200, Placement(moving, held))
             .Respond("DELETE", "/v1/members/n4", _ => ++asked < 4
                 ? (409, Refusal, [("Content-Type", "application/problem+json")])
                 : (200, """{"index":9,"committed":true,"members":[]}""", []));
@@ -46,9 +47,9 @@ public sealed class PlacementCommandTests
         Assert.Equal(!isRemoved, prompt.Error.Contains("n4 still holds partitions", StringComparison.Ordinal));
     }
 
-    private static string Placement(int moving) => $$"""
+    private static string Placement(int moving, int held = 8) => $$"""
         {"table":"carts","n":3,"partitions":16,"settled":{{(moving == 0 ? "true" : "false")}},"moving":{{moving}},
         "waiting":0,"degraded":0,"paused":false,"warnings":[],
-        "members":[{"node":"n4","zone":"n4","weight":0,"partitions":8,"incoming":0}]}
+        "members":[{"node":"n4","zone":"n4","weight":0,"partitions":{{held}},"incoming":0}]}
         """;
 }

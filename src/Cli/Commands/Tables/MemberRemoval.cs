@@ -17,12 +17,15 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
         {
             return await new ProgressLine(context.Terminal).WhileAsync(RemoveAsync(), Describe);
         }
-        catch (OutcomeUnknownException) when (_share is { Held: > 0 } share && !context.Json)
+        catch (RaftClusterException failed) when (failed is OutcomeUnknownException or ClusterUnavailableException
+            && _share is { } share && !context.Json)
         {
             // The time ran out in an attempt, so the refusals before it are not shown.
-            await context.Terminal.Error.WriteLineAsync(string.Create(
-                CultureInfo.InvariantCulture,
-                $"raftctl: {id} still holds {share.Held} partitions; see 'raftctl table placement TABLE'."));
+            await context.Terminal.Error.WriteLineAsync(share.Held == 0
+                ? $"raftctl: {id} still hands its last rows over; see 'raftctl table copies TABLE'."
+                : string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"raftctl: {id} still holds {share.Held} partitions; see 'raftctl table placement TABLE'."));
             throw;
         }
     }
@@ -56,7 +59,9 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
             {
                 // The client repeats a refused removal, so its last attempt may end in any of these ways.
                 await LookAsync();
-                if (_share is not { } now || (!now.Moves && now.Held >= before?.Held))
+
+                // Handing the last rows over takes as long as the moves did.
+                if (_share is not { } now || (now is { Moves: false, Held: > 0 } && now.Held >= before?.Held))
                 {
                     throw;
                 }
