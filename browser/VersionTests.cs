@@ -100,11 +100,15 @@ public sealed class VersionTests
             """{"same":1,"id":9007199254740993,"note":"new"}""", await stage.ReadAsync("/v1/tables/carts/rows/42"));
 
         await stage.PutAsync("42", """{"note":"again"}""", "carts");
+        await stage.SendAsync(HttpMethod.Put, "/v1/tables/carts/rows/42?ttl=1h", """{"note":"brief"}""");
         await page.ReloadAsync();
-        await stage.PressAsync("Take this: Version 1");
+        await Expect(page.Locator(".version").First).ToContainTextAsync("expires in");
+        await stage.PressAsync("Take this: Version 2");
         await stage.PressAsync("Take it");
         await Expect(page.Locator(".empty")).ToBeVisibleAsync();
         Assert.Equal("""{"note":"again"}""", await stage.ReadAsync("/v1/tables/carts/rows/42"));
+        var versions = await stage.ReadAsync("/v1/tables/carts/rows/42?conflicts=true");
+        Assert.DoesNotContain("ttlMs", versions, StringComparison.Ordinal);
         stage.NothingIsWrong();
     }
 

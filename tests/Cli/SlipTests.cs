@@ -139,6 +139,24 @@ public sealed class SlipTests : IAsyncLifetime
         Assert.Equal(("""{"n":2}""", true), (row.Text, row["Raft-Ttl"] is not null));
     }
 
+    [Theory]
+    [InlineData("{}", """{"n":1}""", false)]
+    [InlineData("{}", """{"n":2}""", true)]
+    [InlineData("{}", """{"n":3}""", false)]
+    [InlineData("""{"ttl":"5m"}""", """{"n":1}""", false)]
+    [InlineData("""{"ttl":"5m"}""", """{"n":2}""", true)]
+    public async Task Resolved_row_has_the_expiry_of_the_version_taken(string leaderless, string value, bool expires)
+    {
+        _ = await _node.SendAsync("PUT", "/v1/tables/t", $$"""{"leaderless":{{leaderless}},"conflicts":"record"}""");
+        _ = await _node.SendAsync("PUT", "/v1/tables/t/rows/k?ttl=never", """{"n":1}""");
+        _ = await _node.SendAsync("PUT", "/v1/tables/t/rows/k?ttl=1h", """{"n":2}""");
+
+        Assert.Equal(ExitCodes.Ok, (await RunAsync($"conflict resolve t/k --value {value}")).Code);
+
+        var row = await _node.GetAsync("/v1/tables/t/rows/k");
+        Assert.Equal((value, expires), (row.Text, row["Raft-Ttl"] is not null));
+    }
+
     [Fact]
     public async Task Add_names_the_line_end_behind_a_number()
     {

@@ -68,7 +68,9 @@ public sealed class ConflictClient
     }
 
     /// <summary>Writes a row in the place of exactly those versions that were read. One that comes later stands beside it.</summary>
-    /// <remarks>A row that was written with a time to live keeps its expiry.</remarks>
+    /// <remarks>
+    /// The row keeps the expiry of the version whose value it takes, or else lasts as long as the longest of them.
+    /// </remarks>
     /// <param name="table">The table's name.</param>
     /// <param name="read">The row with its versions.</param>
     /// <param name="value">What the row becomes, as JSON; null to remove it.</param>
@@ -78,7 +80,7 @@ public sealed class ConflictClient
         ArgumentNullException.ThrowIfNull(read);
         var write = WriteOptions.Default with { ContentType = value is null ? null : "application/json" };
         var target = PathOf(table, read.Key);
-        target += value is null ? "" : await KeptExpiryAsync(target, cancellation);
+        target += value is { } row ? await KeptExpiryAsync(table, read.Key, row, cancellation) : "";
         var call = _requests.Write(
             "conflict.resolve", value is null ? HttpMethod.Delete : HttpMethod.Put, target, value ?? default, write);
         // Where the latest write wins there is nothing to name.
@@ -122,17 +124,42 @@ public sealed class ConflictClient
         return true;
     }
 
-    /// <summary>
-    /// The query that gives a put the time that the row has left; empty for a row that stays, or is on a lease.
-    /// </summary>
-    private async Task<string> KeptExpiryAsync(string row, CancellationToken cancellation)
+    /// <summary>The query that gives a put its expiry. In a shared table the node does that itself.</summary>
+    private async Task<string> KeptExpiryAsync(
+        string table, string key, ReadOnlyMemory<byte> value, CancellationToken cancellation)
     {
-        var answer = await _dispatcher.SendAsync(
-            _requests.Read("conflict.expiry", row, ReadOptions.Default), cancellation);
+        // Read again, because time has passed while somebody chose.
+        var standing = (await GetAsync(table, key, cancellation))?.Versions ?? [];
+        if (standing.All(static version => version.TtlMs is null))
+        {
+            return "";
+        }
+
+        var taken = standing.Where(version => IsSame(version.Value, value)).ToList();
+        var left = (taken.Count > 0 ? taken : standing).Select(static version => version.TtlMs).ToList();
+        if (left.Contains(null))
+        {
+            return "";
+        }
+
         // Nodes take no time below 100 ms.
-        return answer.Headers is { Lease: null, TimeLeft: { } left }
-            ? string.Create(CultureInfo.InvariantCulture, $"?ttl={Math.Max(100, (long)left.TotalMilliseconds)}ms")
-            : "";
+        return left.Contains(0)
+            ? "?ttl=never"
+            : string.Create(CultureInfo.InvariantCulture, $"?ttl={Math.Max(100, left.Max()!.Value)}ms");
+    }
+
+    private static bool IsSame(JsonElement version, ReadOnlyMemory<byte> value)
+    {
+        try
+        {
+            using var parsed = JsonDocument.Parse(value);
+            return JsonElement.DeepEquals(version, parsed.RootElement);
+        }
+        catch (Exception unread) when (unread is JsonException or ArgumentOutOfRangeException)
+        {
+            // The node says what is wrong with the value. DeepEquals takes no exponent beyond 32 bits.
+            return false;
+        }
     }
 
     private static string PathOf(string table, string key) => $"/v1/tables/{KeyPath.Encode(table)}/rows/{KeyPath.Encode(key)}";

@@ -35,6 +35,12 @@ public sealed record RowVersion(string Id, string? Site, DateTimeOffset Time, Js
     /// <summary>Whether the write removed the row.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool Deleted { get; init; }
+
+    /// <summary>
+    /// Without a leader: the milliseconds that were left, or 0 if it stays although the table has a default ttl.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public long? TtlMs { get; init; }
 }
 
 /// <summary>What a version of a row is to the others.</summary>

@@ -17,17 +17,25 @@ internal static class CopiedVersions
     {
         var site = SiteOf(request);
         var found = await request.Node.Leaderless!.Survey.FindConflictsAsync(table, start, most, ConflictRequests.MostBytes, request.Aborted);
-        return [.. found.Select(row => Show(row.Key, row.Context, row.Versions, site))];
+        return [.. found.Select(row => Show(table, row.Key, row.Context, row.Versions, site))];
     }
 
     /// <summary>The versions of a row that was read.</summary>
-    public static ShownConflict Show(RequestContext request, byte[] key, RowOutcome.Found found) => Show(key, found.Context, found.Versions, SiteOf(request));
+    public static ShownConflict Show(RequestContext request, Table table, byte[] key, RowOutcome.Found found) =>
+        Show(table, key, found.Context, found.Versions, SiteOf(request));
 
-    private static ShownConflict Show(byte[] key, string context, IReadOnlyList<ShownRow> versions, string? site)
+    private static ShownConflict Show(
+        Table table, byte[] key, string context, IReadOnlyList<ShownRow> versions, string? site)
     {
         var state = versions.Count > 1 ? VersionState.Open : VersionState.Current;
-        return new ShownConflict(key, context, [.. versions.Select(version => new ShownVersion(
-            string.Create(CultureInfo.InvariantCulture, $"{version.Origin:x16}-{version.Revision}"), site, version.Revision, version.Value, state))]);
+        long? never = table.Definition.Leaderless!.TtlMs > 0 ? 0 : null;
+        return new ShownConflict(key, context, [.. versions.Select(ShowVersion)]);
+
+        ShownVersion ShowVersion(ShownRow version)
+        {
+            var id = string.Create(CultureInfo.InvariantCulture, $"{version.Origin:x16}-{version.Revision}");
+            return new(id, site, version.Revision, version.Value, state) { TtlMs = version.TtlMs ?? never };
+        }
     }
 
     private static string? SiteOf(RequestContext request)

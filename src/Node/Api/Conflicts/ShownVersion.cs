@@ -19,7 +19,13 @@ internal enum VersionState
 /// <param name="Time">When, in microseconds since 1970.</param>
 /// <param name="Value">The row as it is kept; null when it was removed.</param>
 /// <param name="State">What it is to the others.</param>
-internal sealed record ShownVersion(string Id, string? Site, long Time, ReadOnlyMemory<byte>? Value, VersionState State);
+internal sealed record ShownVersion(string Id, string? Site, long Time, ReadOnlyMemory<byte>? Value, VersionState State)
+{
+    /// <summary>
+    /// Without a leader: the milliseconds that are left, or 0 if it stays although the table has a default ttl.
+    /// </summary>
+    public long? TtlMs { get; init; }
+}
 
 /// <summary>A row with its versions.</summary>
 /// <param name="Key">Its key.</param>

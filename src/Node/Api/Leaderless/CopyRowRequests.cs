@@ -25,7 +25,7 @@ internal static class CopyRowRequests
         using var deadline = request.StartDeadline();
         var outcome = await request.Node.Leaderless!.Rows.ReadAsync(table, key, options, deadline.Token);
         await request.AnswerAsync(outcome is not RowOutcome.Found found ? new Result.Refused(CopyRefusals.Of(outcome))
-            : allVersions ? new Result.VersionsFound(table, CopiedVersions.Show(request, key, found))
+            : allVersions ? new Result.VersionsFound(table, CopiedVersions.Show(request, table, key, found))
             : new Result.CopyFound(table, found));
     }
 

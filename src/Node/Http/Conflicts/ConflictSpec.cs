@@ -15,6 +15,10 @@ internal static class ConflictSpec
         Required("time", Timestamp),
         Required("value", Any, "The row; null when it was removed."),
         Optional("deleted", Bool, "Whether the row was removed. It is left out when it was not."),
+        Optional(
+            "ttlMs",
+            Long,
+            "Without a leader: the milliseconds that are left, or 0 if it stays although the table has a default ttl."),
         Required(
             "state",
             WordsOf<VersionState>(),

@@ -48,6 +48,11 @@ internal static class VersionAnswers
             json.WriteBoolean("deleted", true);
         }
 
+        if (version.TtlMs is { } left)
+        {
+            json.WriteNumber("ttlMs", left);
+        }
+
         json.WriteString("state", version.State switch
         {
             VersionState.Current => "current",

@@ -178,9 +178,7 @@ export function mount(root, { parts: [wanted], query }) {
       if (!table.leaderless && !row.versions.some(each => each.state === 'open')) {
         Object.assign(headers, stored ? { 'If-Match': stored.tag } : { 'If-None-Match': '*' });
       }
-      // A shared table takes no lease beside Raft-Resolve.
-      const expiry =
-        stored && !stored.expiry.lease ? keeping(stored.expiry) || (table.leaderless?.ttl ? '?ttl=never' : '') : '';
+      const expiry = keptExpiry(versions, body);
       await (body === null ? exact('DELETE', path, { headers }) : exact('PUT', path + expiry, { headers, body }));
       drafts.delete(row.key);
       return done;
@@ -189,6 +187,16 @@ export function mount(root, { parts: [wanted], query }) {
       await show();
     }
   }
+}
+
+/** The expiry of the version whose value is taken, or else the longest. For a shared table the node chooses it. */
+function keptExpiry(versions, body) {
+  const taken = versions.filter(version => version.node.text === body);
+  const left = (taken.length > 0 ? taken : versions).map(version => version.ttlMs);
+  if (left.length === 0 || left.includes(undefined)) {
+    return '';
+  }
+  return left.includes(0) ? '?ttl=never' : keeping({ ttlMs: Math.max(...left) });
 }
 
 /** Values are kept as their text: what is taken is written back digit for digit. */

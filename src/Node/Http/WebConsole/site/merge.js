@@ -3,6 +3,7 @@
 import { valueOf } from './cells.js';
 import { h } from './dom.js';
 import { coloured, editor, fitting } from './editor.js';
+import { timeLeft } from './expiry.js';
 import { instant } from './format.js';
 import { objectOf, oneLine, pretty, treeOrNull } from './json.js';
 import { badge, button, form, muted } from './parts.js';
@@ -59,6 +60,7 @@ export function versionCards(versions, take) {
             'p',
             { class: 'hint', title: version.id },
             `${version.site ? `${version.site}, ` : ''}${instant(version.time)}`,
+            version.ttlMs > 0 && `, expires in ${timeLeft(version.ttlMs)}`,
           ),
         ),
         h('div', { class: 'members-of' }, version.deleted ? h('mark', {}, 'removed the row') : linesOf(version)),

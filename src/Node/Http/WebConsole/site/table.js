@@ -242,7 +242,7 @@ export function mount(root, { parts: [stated] }) {
         new Map([
           ...texts,
           ...quota,
-          ['columns', columns.json(conflicts() === 'merge')],
+          ['columns', columns.json(conflicts() === 'merge') ?? (was.columns?.length === 0 ? '[]' : undefined)],
           ['key', kind() === 'leaderless' ? undefined : JSON.stringify(keys.value)],
           ['leaderless', kind() === 'leaderless' ? objectOf(quorums) : undefined],
           ['sites', kind() === 'shared' ? JSON.stringify([...shared]) : unshared],
