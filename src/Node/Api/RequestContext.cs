@@ -39,6 +39,9 @@ internal abstract class RequestContext
     /// <summary>Whether what the answer shows was confirmed as the newest: its staleness is then nothing.</summary>
     public bool IsFresh { get; set; }
 
+    /// <summary>Whether this node must have applied the write before it hands the leader's answer on.</summary>
+    public bool AwaitsOwnWrite { get; set; }
+
     /// <summary>The node whose answer was handed on; null for none.</summary>
     public string? ForwardedTo { get; set; }
 

@@ -40,6 +40,9 @@ internal sealed class BodyRoom(long most, TimeSpan longestStall, BodyRoom? whole
     /// <summary>What the server holds for a stream besides its bytes.</summary>
     private const int StreamOverhead = 8 << 10;
 
+    /// <summary>What parsing and checking take for one value or name of JSON.</summary>
+    private const int PerToken = 32;
+
     private long _taken;
 
     /// <summary>Makes the room of a node.</summary>
@@ -68,6 +71,17 @@ internal sealed class BodyRoom(long most, TimeSpan longestStall, BodyRoom? whole
 
     /// <summary>Takes room for a whole message; false when there is not enough.</summary>
     public bool TryTake(long bytes) => TryTake(bytes, isShort: bytes <= Short);
+
+    /// <summary>
+    /// Takes the room that parsing a body needs, until its request ends. JSON of many short values takes many times its
+    /// length. A request that is alone always gets the room.
+    /// </summary>
+    public bool TryTakeToParse(HttpContext http, ReadOnlySpan<byte> json)
+    {
+        var tokens = json.Length <= Block ? 0L : json.Count((byte)',') + json.Count((byte)':') + json.Count((byte)'[');
+        var bytes = Math.Min(tokens * PerToken, (most / 8 * 3) - json.Length);
+        return bytes <= Short || Share.Of(PartOf(http), http).TryGrowTo(bytes);
+    }
 
     /// <summary>Gives it back.</summary>
     public void Return(long bytes)

@@ -1,3 +1,5 @@
+using System.Text.Json;
+using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine.Copies;
 using RaftCluster.StateMachine.Versions;
 using RaftCluster.StateMachine.Versions.Merging;
@@ -93,7 +95,45 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
             return new RowOutcome.Absent();
         }
 
+        // The row would take the memory before its own count refuses it. Stated elements may repeat, hence twice.
+        if (StatesMoreThan(2L * Math.Max(write.MostItems, row.IsThere ? row.ItemCount : 0)))
+        {
+            return new RowOutcome.TooManyItems(write.MostItems);
+        }
+
         return write.Read?.Fits(row, write.Table.Forms) == false ? new RowOutcome.StaleContext() : null;
+    }
+
+    private bool StatesMoreThan(long most)
+    {
+        var (wanted, stated) = (write.Wanted, 0L);
+        stated += wanted.Value is { } value && value.Length > most ? CountItems(value) : 0;
+        foreach (var step in wanted.Steps ?? [])
+        {
+            var isPatch = step.Kind is not (StepKind.Add or StepKind.AddElement or StepKind.RemoveElement);
+            stated += isPatch ? CountItems(step.Json) : 1;
+        }
+
+        return stated > most;
+    }
+
+    /// <summary>The columns of a row or patch, and the elements and members of its sets and maps.</summary>
+    private long CountItems(ReadOnlyMemory<byte> json)
+    {
+        using var row = JsonDocument.Parse(json, StrictJson.Options);
+        if (row.RootElement.ValueKind != JsonValueKind.Object)
+        {
+            return 0;
+        }
+
+        var forms = write.Table.Forms;
+        return row.RootElement.EnumerateObject().Sum(
+            member => (forms.GetValueOrDefault(member.Name).Rule, member.Value.ValueKind) switch
+            {
+                (ColumnRule.Set, JsonValueKind.Array) => member.Value.GetArrayLength(),
+                (ColumnRule.Map, JsonValueKind.Object) => member.Value.GetPropertyCount(),
+                _ => 1L,
+            });
     }
 
     private Stamped Keep(MergedRow row, RowVersion version) =>

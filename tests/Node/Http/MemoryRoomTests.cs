@@ -18,6 +18,40 @@ public sealed class MemoryRoomTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
+    public async Task Json_of_many_values_needs_more_room_than_its_length()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        _ = await node.SendAsync("PUT", "/v1/tables/t", "{}");
+        var room = ((HttpServices)node.Services).Bodies;
+        var most = (BodyRoom.OfNode / 4 * 3) - (1 << 20);
+        var dense = $$"""{"a":[{{string.Join(',', new int[100_000])}}]}""";
+        Assert.True(room.TryTake(most));
+
+        Assert.Equal(503, (await node.SendAsync("PUT", "/v1/tables/t/rows/a", dense)).Status);
+        Assert.Equal(201, (await node.SendAsync("PUT", "/v1/tables/t/rows/b", $$"""{"a":"{{_long}}"}""")).Status);
+
+        room.Return(most);
+        Assert.Equal(201, (await node.SendAsync("PUT", "/v1/tables/t/rows/a", dense)).Status);
+        await Eventually.HoldsAsync("the room is back", () => room.Taken == 0);
+    }
+
+    [Fact]
+    public async Task Transaction_that_defaults_make_too_long_is_refused()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        var columns = Enumerable.Range(0, 2).Select(
+            at => $$"""{"name":"c{{at}}","type":"string","default":"{{_long[..40_000]}}"}""");
+        var defined = await node.SendAsync("PUT", "/v1/tables/t", $$"""{"columns":[{{string.Join(',', columns)}}]}""");
+        Assert.Equal(201, defined.Status);
+        var puts = Enumerable.Range(0, 1000).Select(
+            at => $$$"""{"op":"put","table":"t","key":"{{{at}}}","value":{}}""");
+
+        var refused = await node.SendAsync("POST", "/v1/txn", $$"""{"then":[{{string.Join(',', puts)}}]}""");
+
+        Assert.Equal((413, "too-large"), (refused.Status, refused.Code));
+    }
+
+    [Fact]
     public async Task Long_bodies_are_refused_while_others_take_the_room()
     {
         await using var node = await TestNode.LeaderAsync();

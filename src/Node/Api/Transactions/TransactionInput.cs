@@ -9,6 +9,10 @@ namespace RaftCluster.Node.Api;
 internal sealed record TransactionInput(
     ImmutableArray<ConditionInput> If, ImmutableArray<OperationInput> Then, ImmutableArray<OperationInput> Else)
 {
+    /// <summary>The most bytes of a branch's rows. Defaults can make them far longer than the body.</summary>
+    public static long MostRowBytes { get; } =
+        Math.Clamp(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 48, 8 << 20, 64 << 20);
+
     /// <summary>Reads a transaction, which is strict JSON already.</summary>
     public static Fault? Read(JsonElement json, int longestValue, out TransactionInput transaction) =>
         Read(new ObjectReader(json), longestValue, out transaction);
@@ -105,12 +109,20 @@ internal sealed record TransactionInput(
         out ImmutableArray<Operation> bound)
     {
         var made = ImmutableArray.CreateBuilder<Operation>(operations.Length);
+        var bytes = 0L;
         bound = [];
         foreach (var operation in operations)
         {
             if (operation.Bind(tables[operation.Table], moment, out var one) is { } fault)
             {
                 return fault.In(operation.Place);
+            }
+
+            bytes += (one as Operation.Put)?.Value.Length ?? 0;
+            if (bytes > MostRowBytes)
+            {
+                var detail = $"makes the rows, with their defaults, longer than {MostRowBytes} bytes together";
+                return new Fault(operation.Place, detail, FaultKind.TooLong);
             }
 
             made.Add(one);

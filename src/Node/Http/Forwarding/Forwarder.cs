@@ -101,6 +101,12 @@ internal sealed class Forwarder : IDisposable
 
         using (answer)
         {
+            if (call.AwaitsOwnWrite && answer.IsSuccessStatusCode)
+            {
+                // The write is done either way, so its answer stands if this takes too long.
+                _ = await call.Node.Gate.ConfirmAsync(deadline.Token);
+            }
+
             CopyAnswer(call, answer);
             call.ForwardedTo = leader.Id;
             call.ForwardedRefusal = answer.IsSuccessStatusCode ? default : whole;

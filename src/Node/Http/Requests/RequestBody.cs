@@ -58,7 +58,8 @@ internal static class RequestBody
         var body = read.ToArray();
         call.Request.BodyReader.AdvanceTo(read.End);
         var text = TextFile.Utf8(body);
-        return (null, text.Length == body.Length ? body : text.ToArray());
+        body = text.Length == body.Length ? body : text.ToArray();
+        return call.Api.Bodies.TryTakeToParse(call.Http, body) ? (null, body) : (NoRoom(), []);
     }
 
     private static Problem NoRoom() =>

@@ -31,6 +31,8 @@ internal static class WriteTable
                 problem = Refusals.OfInput(fault);
             }
 
+            // Requests for such rows ask no leader, and so go by the definition that this node has.
+            call.AwaitsOwnWrite = problem is null && definition.Leaderless is not null;
             await (problem is not null
                 ? call.RefuseAsync(problem)
                 : WritePath.RunAsync(
