@@ -28,6 +28,24 @@ public sealed class ForwardingTests(SharedCluster shared) : SharedClusterTests(s
     }
 
     [Fact]
+    public async Task Follower_uses_a_definition_without_a_leader_that_it_acknowledged()
+    {
+        const string table = "/v1/tables/redefined";
+        var follower = Cluster.Others(await Cluster.LeaderAsync()).First().Client;
+        var columns = new List<string>();
+        for (var at = 0; at < 8; at++)
+        {
+            columns.Add($$"""{"name":"c{{at}}","type":"number","default":7}""");
+            var definition = $$"""{"leaderless":{},"columns":[{{string.Join(',', columns)}}]}""";
+            Assert.InRange((await follower.SendAsync(HttpMethod.Put, table, definition)).Status, 200, 201);
+
+            var put = await follower.SendAsync(HttpMethod.Put, $"{table}/rows/{at}", $$"""{"c{{at}}":1}""");
+
+            Assert.True(put.Status == 201, put.ToString());
+        }
+    }
+
+    [Fact]
     public async Task A_long_value_passes_through_a_follower_unchanged()
     {
         var leader = await Cluster.LeaderAsync();
