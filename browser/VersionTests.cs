@@ -113,6 +113,25 @@ public sealed class VersionTests
     }
 
     [Fact]
+    public async Task Row_merged_by_hand_to_one_version_keeps_its_expiry()
+    {
+        await using var stage = await Stage.OpenAsync(nodes: 1);
+        await stage.SendAsync(HttpMethod.Put, "/v1/tables/carts", """{"leaderless":{},"conflicts":"record"}""");
+        await stage.SendAsync(HttpMethod.Put, "/v1/tables/carts/rows/42?ttl=1h", """{"v":"brief","n":[1]}""");
+        await stage.PutAsync("42", """{"n":[1],"v":"stays"}""", "carts");
+        await stage.ShowAsync(stage.Leader, "conflicts");
+
+        await stage.PressAsync("Merge by hand");
+        await stage.Page.GetByLabel("brief").CheckAsync();
+        await stage.PressAsync("Save the merged row");
+
+        await stage.SaysAsync("42 is the merged row now.");
+        var versions = await stage.ReadAsync("/v1/tables/carts/rows/42?conflicts=true");
+        Assert.Contains("ttlMs", versions, StringComparison.Ordinal);
+        stage.NothingIsWrong();
+    }
+
+    [Fact]
     public async Task Row_without_a_leader_is_not_overwritten_or_deleted_unseen()
     {
         await using var stage = await Stage.OpenAsync(nodes: 1);

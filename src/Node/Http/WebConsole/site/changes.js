@@ -39,7 +39,11 @@ export function mount(root, { query }) {
   const kinds = ['insert', 'update', 'delete'].map(name =>
     h('label', { class: 'inline' }, h('input', { type: 'checkbox', name, checked: true }), ` ${name}`),
   );
-  const toggle = h('button', { type: 'submit', class: 'primary', id: 'toggle' }, 'Pause');
+  const toggle = h(
+    'button',
+    { type: 'button', class: 'primary', id: 'toggle', onclick: () => (running ? pause() : resume()) },
+    'Pause',
+  );
   const clear = h(
     'button',
     {
@@ -59,13 +63,7 @@ export function mount(root, { query }) {
     head(title, 'What each transaction did to which row, as it happens.'),
     h(
       'form',
-      {
-        class: 'controls',
-        onsubmit: event => {
-          event.preventDefault();
-          running ? pause() : resume();
-        },
-      },
+      { class: 'controls', onsubmit: event => event.preventDefault() },
       field('Table', table),
       field('Keys that begin with', prefix),
       field('From revision', from, '0 sends every row first'),

@@ -6,7 +6,7 @@ import { confirm } from './dialog.js';
 import { field, h, notice } from './dom.js';
 import { keeping } from './expiry.js';
 import { instant } from './format.js';
-import { tree } from './json.js';
+import { objectOf, oneLine, tree } from './json.js';
 import { mergeForm, versionCards } from './merge.js';
 import { badge, button, hashOf, head, lifetime, pager, select } from './parts.js';
 import { quoted, raftctl, visible } from './shell.js';
@@ -148,7 +148,11 @@ export function mount(root, { parts: [wanted], query }) {
     if (
       await confirm(
         `Take this version of ${row.key}?`,
-        [sentence, 'The versions shown are replaced. One that comes meanwhile stays, as a new conflict.'],
+        [
+          sentence,
+          'The versions shown are replaced. One that comes meanwhile stays, as a new conflict.',
+          ...(version.state === 'lost' && !version.deleted ? ['The row keeps the expiry that it has now.'] : []),
+        ],
         'Take it',
         { run: raftctl(`conflict resolve --take ${quoted(version.id)}`, `${table.name}/${row.key}`) },
       )
@@ -191,13 +195,18 @@ export function mount(root, { parts: [wanted], query }) {
 
 /** The expiry of the version whose value is taken, or else the longest. For a shared table the node chooses it. */
 function keptExpiry(versions, body) {
-  const taken = versions.filter(version => version.node.text === body);
+  const value = body === null ? null : plain(tree(body));
+  const taken = versions.filter(version => plain(version.node) === value);
   const left = (taken.length > 0 ? taken : versions).map(version => version.ttlMs);
   if (left.length === 0 || left.includes(undefined)) {
     return '';
   }
   return left.includes(0) ? '?ttl=never' : keeping({ ttlMs: Math.max(...left) });
 }
+
+/** A row without what the editor may change: the spacing, and the order of its members. */
+const plain = ({ members }) =>
+  objectOf([...(members?.keys() ?? [])].sort().map(name => [name, oneLine(members.get(name).text)]));
 
 /** Values are kept as their text: what is taken is written back digit for digit. */
 const read = async (path, signal) => tree(await whole(await send('GET', path, { signal }), 'text', signal));
