@@ -22,6 +22,10 @@ internal sealed class LongKeys
     /// <summary>The memory for the keys of the store's files.</summary>
     public long Most { get; set; } = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 32;
 
+    /// <summary>A transaction that a follower may propose by itself; empty if the leader must judge its keys.</summary>
+    public static ReadOnlyMemory<byte> UnlessIn(ReadOnlyMemory<byte> transaction) =>
+        Growth.BytesOfLongKeys(transaction.Span) > 0 ? default : transaction;
+
     /// <summary>Refuses a write of very long keys while the files' keys take all of their memory.</summary>
     /// <param name="node">This node.</param>
     /// <param name="transaction">What the write is to propose, not framed.</param>

@@ -117,23 +117,10 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
         return stated > most;
     }
 
-    /// <summary>The columns of a row or patch, and the elements and members of its sets and maps.</summary>
     private long CountItems(ReadOnlyMemory<byte> json)
     {
         using var row = JsonDocument.Parse(json, StrictJson.Options);
-        if (row.RootElement.ValueKind != JsonValueKind.Object)
-        {
-            return 0;
-        }
-
-        var forms = write.Table.Forms;
-        return row.RootElement.EnumerateObject().Sum(
-            member => (forms.GetValueOrDefault(member.Name).Rule, member.Value.ValueKind) switch
-            {
-                (ColumnRule.Set, JsonValueKind.Array) => member.Value.GetArrayLength(),
-                (ColumnRule.Map, JsonValueKind.Object) => member.Value.GetPropertyCount(),
-                _ => 1L,
-            });
+        return SharedItems.Count(write.Table, row.RootElement);
     }
 
     private Stamped Keep(MergedRow row, RowVersion version) =>

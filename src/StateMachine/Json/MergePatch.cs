@@ -8,7 +8,7 @@ namespace RaftCluster.StateMachine.Json;
 /// Merges one JSON object into another (RFC 7396). What the patch does not name keeps its bytes, numbers their digits; of
 /// members with the same name the last one counts.
 /// </summary>
-internal static class MergePatch
+public static class MergePatch
 {
     /// <summary>Merges.</summary>
     /// <param name="target">What is patched; anything but an object counts as an empty one.</param>

@@ -108,7 +108,8 @@ internal sealed class BatchItem : Change
     public override Plan Prepare(RequestContext request) => Plain() ?? TransactionWrite.Prepare(request, _input);
 
     /// <inheritdoc/>
-    public override ReadOnlyMemory<byte> Ahead(RequestContext request) => Plain()?.Transaction ?? default;
+    public override ReadOnlyMemory<byte> Ahead(RequestContext request) =>
+        LongKeys.UnlessIn(Plain()?.Transaction ?? default);
 
     /// <inheritdoc/>
     public override string? FieldOf(Outcome.Failed failed) => TransactionWrite.FieldOf(failed, _input);

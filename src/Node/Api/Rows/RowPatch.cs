@@ -12,14 +12,19 @@ internal sealed class RowPatch(string table, byte[] key, JsonElement json) : Tab
         caller.Require(Right.Write) ?? RequestAccess.OfRow(request, caller, TableName, key);
 
     /// <inheritdoc/>
-    protected override Plan Prepare(RequestContext request, Table found, Moment moment) =>
-        PatchInput.Read(found.Definition, json, out var patch) is { } fault
-            ? Plan.Refuse(Refusals.OfInput(fault))
-            : Propose(
-                found,
-                key,
-                [Condition.From(found.Name, key, request.Options.When)],
-                new Operation.Patch(found.Name, key, patch, MustExist: true, KeepNulls: !found.Definition.IsFree));
+    protected override Plan Prepare(RequestContext request, Table found, Moment moment)
+    {
+        if (PatchInput.Read(found.Definition, json, out var value) is { } fault)
+        {
+            return Plan.Refuse(Refusals.OfInput(fault));
+        }
+
+        using var rows = request.Node.Store.Read();
+        var patch = new Operation.Patch(found.Name, key, value, MustExist: true, KeepNulls: !found.Definition.IsFree);
+        return SharedItems.CheckPatch(rows, found.Definition, patch, SharedItems.Most) is { } many
+            ? Plan.Refuse(Refusals.OfInput(many))
+            : Propose(found, key, [Condition.From(found.Name, key, request.Options.When)], patch);
+    }
 
     /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch

@@ -18,7 +18,7 @@ internal sealed class RowWrite(byte[] key, byte[] transaction) : Write
     public override Plan Prepare(RequestContext request) => Plan.Propose(transaction);
 
     /// <inheritdoc/>
-    public override ReadOnlyMemory<byte> Ahead(RequestContext request) => transaction;
+    public override ReadOnlyMemory<byte> Ahead(RequestContext request) => LongKeys.UnlessIn(transaction);
 
     /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch

@@ -81,7 +81,13 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
             tables.Add(name, table);
         }
 
-        return input.Bind(tables, new Moment(request.Node.Consensus.Clock.GetUtcNow()), out transaction) is { } fault ? Refusals.OfInput(fault) : null;
+        var fault = input.Bind(tables, new Moment(request.Node.Consensus.Clock.GetUtcNow()), out transaction);
+        foreach (var patch in transaction.Then.Concat(transaction.Else).OfType<Operation.Patch>())
+        {
+            fault ??= SharedItems.CheckPatch(rows, tables[patch.Table].Definition, patch, SharedItems.Most);
+        }
+
+        return fault is null ? null : Refusals.OfInput(fault);
     }
 
     /// <inheritdoc/>

@@ -94,7 +94,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
             }
         }
 
-        return null;
+        return SharedItems.CheckRow(definition, value, SharedItems.Most);
     }
 
     private static bool IsGenerated(Column column) => column.Default is ColumnDefault.Now or ColumnDefault.Uuid;

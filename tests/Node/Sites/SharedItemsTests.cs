@@ -1,0 +1,48 @@
+using System.Text.Json;
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Storage;
+using RaftCluster.Tests.StateMachine;
+using static RaftCluster.Tests.StateMachine.Entries;
+
+namespace RaftCluster.Tests.Node.Sites;
+
+/// <summary>The sets and maps of a shared row have a bound, which a write meets before it enters the log.</summary>
+public sealed class SharedItemsTests
+{
+    private const int Most = 4;
+
+    [Theory]
+    [InlineData("""{"s":[1,2],"m":{"a":1,"b":2}}""", false)]
+    [InlineData("""{"s":[1,2,3],"m":{"a":1,"b":2}}""", true)]
+    public void Row_with_too_many_items_is_refused(string row, bool isRefused)
+    {
+        using var json = JsonDocument.Parse(row);
+        Assert.Equal(isRefused, SharedItems.CheckRow(Definition(), json.RootElement, Most) is not null);
+    }
+
+    [Theory]
+    [InlineData("""{"m":{"a":2}}""", false)]
+    [InlineData("""{"m":{"a":null,"c":1}}""", false)]
+    [InlineData("""{"m":{"c":1}}""", true)]
+    public void Patch_may_not_grow_a_row_beyond_the_bound(string change, bool isRefused)
+    {
+        using var folder = new TemporaryFolder();
+        using var store = RowStore.Open(folder.Path, new RowStoreOptions { BlockCacheBytes = 1 << 20 });
+        store.Do(Put("k", """{"s":[1,2,3],"m":{"a":1,"b":2}}""", table: "t"));
+        using var rows = store.Read();
+        var patch = new Operation.Patch("t", Bytes("k"), Bytes(change), MustExist: true, KeepNulls: true);
+
+        Assert.Equal(isRefused, SharedItems.CheckPatch(rows, Definition(), patch, Most) is not null);
+    }
+
+    private static TableDefinition Definition()
+    {
+        using var json = JsonDocument.Parse("""
+            {"sites":["a","b"],"conflicts":"merge",
+            "columns":[{"name":"s","type":"array","merge":"set"},{"name":"m","type":"object","merge":"map"}]}
+            """);
+        Assert.Null(DefinitionReader.Read("t", json.RootElement, out var definition));
+        return definition;
+    }
+}
