@@ -1,4 +1,3 @@
-using System.Text.Json;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine.Copies;
 using RaftCluster.StateMachine.Versions;
@@ -107,20 +106,14 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
     private bool StatesMoreThan(long most)
     {
         var (wanted, stated) = (write.Wanted, 0L);
-        stated += wanted.Value is { } value && value.Length > most ? CountItems(value) : 0;
+        stated += wanted.Value is { } value && value.Length > most ? SharedLimits.Count(write.Table, value) : 0;
         foreach (var step in wanted.Steps ?? [])
         {
             var isPatch = step.Kind is not (StepKind.Add or StepKind.AddElement or StepKind.RemoveElement);
-            stated += isPatch ? CountItems(step.Json) : 1;
+            stated += isPatch ? SharedLimits.Count(write.Table, step.Json) : 1;
         }
 
         return stated > most;
-    }
-
-    private long CountItems(ReadOnlyMemory<byte> json)
-    {
-        using var row = JsonDocument.Parse(json, StrictJson.Options);
-        return SharedItems.Count(write.Table, row.RootElement);
     }
 
     private Stamped Keep(MergedRow row, RowVersion version) =>

@@ -19,7 +19,7 @@ internal static class RowInput
     public static Fault? Read(TableDefinition definition, JsonElement json, Moment moment, out byte[] row)
     {
         row = [];
-        if ((CheckObject(json) ?? SharedItems.CheckRow(definition, json, SharedItems.Most)) is { } wrong)
+        if ((CheckObject(json) ?? SharedLimits.CheckRow(definition, json, SharedLimits.MostItems)) is { } wrong)
         {
             return wrong;
         }

@@ -21,7 +21,7 @@ internal sealed class RowPatch(string table, byte[] key, JsonElement json) : Tab
 
         using var rows = request.Node.Store.Read();
         var patch = new Operation.Patch(found.Name, key, value, MustExist: true, KeepNulls: !found.Definition.IsFree);
-        return SharedItems.CheckPatch(rows, found.Definition, patch, SharedItems.Most) is { } many
+        return SharedLimits.CheckPatches(rows, found.Definition, [patch], SharedLimits.MostItems) is { } many
             ? Plan.Refuse(Refusals.OfInput(many))
             : Propose(found, key, [Condition.From(found.Name, key, request.Options.When)], patch);
     }

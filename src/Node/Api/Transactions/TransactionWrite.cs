@@ -82,9 +82,11 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
         }
 
         var fault = input.Bind(tables, new Moment(request.Node.Consensus.Clock.GetUtcNow()), out transaction);
-        foreach (var patch in transaction.Then.Concat(transaction.Else).OfType<Operation.Patch>())
+        if (tables.Values.Any(static table => !table.Definition.Sites.IsEmpty))
         {
-            fault ??= SharedItems.CheckPatch(rows, tables[patch.Table].Definition, patch, SharedItems.Most);
+            var (items, bytes) = (SharedLimits.MostItems, SharedLimits.MostBytes);
+            fault ??= SharedLimits.CheckBranch(rows, tables, transaction.Then, items, bytes)
+                ?? SharedLimits.CheckBranch(rows, tables, transaction.Else, items, bytes);
         }
 
         return fault is null ? null : Refusals.OfInput(fault);

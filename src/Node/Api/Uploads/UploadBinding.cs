@@ -94,7 +94,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
             }
         }
 
-        return SharedItems.CheckRow(definition, value, SharedItems.Most);
+        return SharedLimits.CheckRow(definition, value, SharedLimits.MostItems);
     }
 
     private static bool IsGenerated(Column column) => column.Default is ColumnDefault.Now or ColumnDefault.Uuid;

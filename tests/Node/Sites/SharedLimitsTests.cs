@@ -7,8 +7,8 @@ using static RaftCluster.Tests.StateMachine.Entries;
 
 namespace RaftCluster.Tests.Node.Sites;
 
-/// <summary>The sets and maps of a shared row have a bound, which a write meets before it enters the log.</summary>
-public sealed class SharedItemsTests
+/// <summary>A write to shared tables meets their bounds before it enters the log.</summary>
+public sealed class SharedLimitsTests
 {
     private const int Most = 4;
 
@@ -18,7 +18,7 @@ public sealed class SharedItemsTests
     public void Row_with_too_many_items_is_refused(string row, bool isRefused)
     {
         using var json = JsonDocument.Parse(row);
-        Assert.Equal(isRefused, SharedItems.CheckRow(Definition(), json.RootElement, Most) is not null);
+        Assert.Equal(isRefused, SharedLimits.CheckRow(Definition(), json.RootElement, Most) is not null);
     }
 
     [Theory]
@@ -33,7 +33,28 @@ public sealed class SharedItemsTests
         using var rows = store.Read();
         var patch = new Operation.Patch("t", Bytes("k"), Bytes(change), MustExist: true, KeepNulls: true);
 
-        Assert.Equal(isRefused, SharedItems.CheckPatch(rows, Definition(), patch, Most) is not null);
+        Assert.Equal(isRefused, SharedLimits.CheckPatches(rows, Definition(), [patch], Most) is not null);
+    }
+
+    [Theory]
+    [InlineData("a", "b", 1000, false)]
+    [InlineData("a", "a", 1000, true)] // Together they give one row too many members.
+    [InlineData("a", "b", 100, true)] // The two rows are too long together.
+    public void Patches_of_a_transaction_count_together(string first, string second, long mostBytes, bool isRefused)
+    {
+        using var folder = new TemporaryFolder();
+        using var store = RowStore.Open(folder.Path, new RowStoreOptions { BlockCacheBytes = 1 << 20 });
+        const string row = """{"s":[1,2,3],"m":{}}""";
+        store.Do(Put("a", row, table: "t"), Put("b", row, table: "t"));
+        using var rows = store.Read();
+        Operation[] branch =
+        [
+            new Operation.Patch("t", Bytes(first), Bytes("""{"m":{"x":1}}"""), MustExist: false),
+            new Operation.Patch("t", Bytes(second), Bytes("""{"m":{"y":1}}"""), MustExist: false),
+        ];
+        var tables = new Dictionary<string, Table> { ["t"] = new("t", Definition(), 1, 1, 1) };
+
+        Assert.Equal(isRefused, SharedLimits.CheckBranch(rows, tables, branch, Most, mostBytes) is not null);
     }
 
     private static TableDefinition Definition()

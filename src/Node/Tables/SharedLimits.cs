@@ -1,0 +1,117 @@
+using System.Text.Json;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Json;
+using RaftCluster.StateMachine.Versions;
+using RaftCluster.StateMachine.Versions.Merging;
+
+namespace RaftCluster.Node.Tables;
+
+/// <summary>
+/// Bounds a write to shared tables before it enters the log. Every node of every site holds several objects for each
+/// element while it merges, and a page between sites has whole transactions. No node can refuse then.
+/// </summary>
+internal static class SharedLimits
+{
+    /// <summary>The record of a merged row has a stamp beside each element.</summary>
+    private const int MergedWeight = 4;
+
+    private static readonly long _heap = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
+
+    /// <summary>The columns, elements and members of a row: 64 for each MiB of the heap, as without a leader.</summary>
+    public static long MostItems => _heap >> 14;
+
+    /// <summary>The bytes of the rows that one transaction changes in parts.</summary>
+    public static long MostBytes => Math.Min(_heap / 16, 1 << 30);
+
+    /// <summary>Refuses a whole row.</summary>
+    public static Fault? CheckRow(TableDefinition definition, JsonElement row, long most) =>
+        IsBounded(definition) && Count(definition, row) > most ? TooMany(most) : null;
+
+    /// <summary>Refuses patches of one row by which it grows beyond the bound.</summary>
+    public static Fault? CheckPatches(
+        IRowReader rows, TableDefinition definition, IReadOnlyList<Operation.Patch> patches, long most)
+    {
+        if (!IsBounded(definition))
+        {
+            return null;
+        }
+
+        var value = rows.Get(patches[0].Table, patches[0].Key.Span, rows.Position.Revision)?.Value ?? "{}"u8.ToArray();
+        if (value.Length + patches.Sum(static patch => patch.Value.Length) <= most)
+        {
+            return null;
+        }
+
+        var allowed = Math.Max(most, Count(definition, value));
+        foreach (var patch in patches)
+        {
+            using var before = JsonDocument.Parse(value, StrictJson.Options);
+            using var change = JsonDocument.Parse(patch.Value, StrictJson.Options);
+            value = MergePatch.Apply(before.RootElement, change.RootElement, patch.KeepNulls);
+            if (Count(definition, value) > allowed)
+            {
+                return TooMany(most);
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>Refuses a branch of a transaction. A short one can name many long rows, and sends each whole.</summary>
+    public static Fault? CheckBranch(
+        IRowReader rows, IReadOnlyDictionary<string, Table> tables, IEnumerable<Operation> branch, long mostItems,
+        long mostBytes)
+    {
+        var changed = branch
+            .Where(one => one is Operation.Patch or Operation.Add or Operation.Append
+                && !tables[one.Table].Definition.Sites.IsEmpty)
+            .GroupBy(static one => (one.Table, Convert.ToHexString(one.Touches()[0].Start.Span)));
+        var bytes = 0L;
+        foreach (var ofRow in changed)
+        {
+            var (table, definition) = (ofRow.Key.Table, tables[ofRow.Key.Table].Definition);
+            var row = rows.Get(table, ofRow.First().Touches()[0].Start.Span, rows.Position.Revision);
+            bytes += (row?.Value.Length ?? 0L) * (IsBounded(definition) ? MergedWeight : 1);
+            if (bytes > mostBytes)
+            {
+                var detail = $"changes more than {mostBytes} bytes of shared rows: use several transactions";
+                return new Fault("", detail, FaultKind.TooLong);
+            }
+
+            if (ofRow.OfType<Operation.Patch>().ToList() is [_, ..] patches
+                && CheckPatches(rows, definition, patches, mostItems) is { } many)
+            {
+                return many;
+            }
+        }
+
+        return null;
+    }
+
+    /// <inheritdoc cref="Count(TableDefinition, JsonElement)"/>
+    public static long Count(TableDefinition definition, ReadOnlyMemory<byte> json)
+    {
+        using var row = JsonDocument.Parse(json, StrictJson.Options);
+        return Count(definition, row.RootElement);
+    }
+
+    /// <summary>The columns of a row or patch, and the elements and members of its sets and maps.</summary>
+    private static long Count(TableDefinition definition, JsonElement row) => row.ValueKind != JsonValueKind.Object
+        ? 0
+        : row.EnumerateObject().Sum(
+            member => (definition.Forms.GetValueOrDefault(member.Name).Rule, member.Value.ValueKind) switch
+            {
+                (ColumnRule.Set, JsonValueKind.Array) => member.Value.GetArrayLength(),
+                (ColumnRule.Map, JsonValueKind.Object) => member.Value.GetPropertyCount(),
+                _ => 1L,
+            });
+
+    private static bool IsBounded(TableDefinition definition) =>
+        definition is { Conflicts: ConflictRule.Merge, Sites.IsEmpty: false };
+
+    private static Fault TooMany(long most) => new(
+        "",
+        $"gives the row more than {most} columns, elements and members, which is the most with this node's memory: "
+        + "spread them over more rows, or give the nodes of all sites more memory",
+        FaultKind.TooLong);
+}
