@@ -17,12 +17,7 @@ internal static class SharedLeases
     {
         using (var rows = store.Read())
         {
-            var revision = rows.Position.Revision;
-            if (OwnSite.Read(rows)?.Rules is null
-                || rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(id), revision) is not { } lease
-                || !LeaseRecord.Read(lease.Value.Span).Implicit
-                || !rows.RowsOfLease(id).Select(static row => row.Table).Distinct()
-                    .Any(table => definitions.Find(rows, table, revision) is { Definition.Sites.IsEmpty: false }))
+            if (!RenewedRows(rows, definitions, id).Any())
             {
                 return true;
             }
@@ -30,5 +25,34 @@ internal static class SharedLeases
 
         var renewal = EntryCodec.EncodeTransaction(Transaction.Of(new Operation.RenewExpiry(id)));
         return await consensus.ProposeAsync(renewal, Durability.Quorum, cancellation) is Proposal.Done;
+    }
+
+    /// <summary>Whether a renewal would send more than so many bytes of rows to the other sites.</summary>
+    public static bool IsTooLarge(IStateMachine store, Definitions definitions, long id, long mostBytes)
+    {
+        using var rows = store.Read();
+        var bytes = 0L;
+        return RenewedRows(rows, definitions, id).Any(
+            row => (bytes += SharedLimits.WeightOf(rows, row.Table, row.Key.Span)) > mostBytes);
+    }
+
+    private static IEnumerable<(Table Table, ReadOnlyMemory<byte> Key)> RenewedRows(
+        IRowReader rows, Definitions definitions, long id)
+    {
+        var revision = rows.Position.Revision;
+        if (OwnSite.Read(rows)?.Rules is null
+            || rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(id), revision) is not { } lease
+            || !LeaseRecord.Read(lease.Value.Span).Implicit)
+        {
+            yield break;
+        }
+
+        foreach (var (name, key) in rows.RowsOfLease(id))
+        {
+            if (definitions.Find(rows, name, revision) is { Definition.Sites.IsEmpty: false } table)
+            {
+                yield return (table, key);
+            }
+        }
     }
 }

@@ -69,9 +69,8 @@ internal static class SharedLimits
         var bytes = 0L;
         foreach (var ofRow in changed)
         {
-            var (table, definition) = (ofRow.Key.Table, tables[ofRow.Key.Table].Definition);
-            var row = rows.Get(table, ofRow.First().Touches()[0].Start.Span, rows.Position.Revision);
-            bytes += (row?.Value.Length ?? 0L) * (IsBounded(definition) ? MergedWeight : 1);
+            var table = tables[ofRow.Key.Table];
+            bytes += WeightOf(rows, table, ofRow.First().Touches()[0].Start.Span);
             if (bytes > mostBytes)
             {
                 var detail = $"changes more than {mostBytes} bytes of shared rows: use several transactions";
@@ -79,7 +78,7 @@ internal static class SharedLimits
             }
 
             if (ofRow.OfType<Operation.Patch>().ToList() is [_, ..] patches
-                && CheckPatches(rows, definition, patches, mostItems) is { } many)
+                && CheckPatches(rows, table.Definition, patches, mostItems) is { } many)
             {
                 return many;
             }
@@ -87,6 +86,11 @@ internal static class SharedLimits
 
         return null;
     }
+
+    /// <summary>What a row counts for against <see cref="MostBytes"/>.</summary>
+    public static long WeightOf(IRowReader rows, Table table, ReadOnlySpan<byte> key) =>
+        (rows.Get(table.Name, key, rows.Position.Revision)?.Value.Length ?? 0L)
+        * (IsBounded(table.Definition) ? MergedWeight : 1);
 
     /// <inheritdoc cref="Count(TableDefinition, JsonElement)"/>
     public static long Count(TableDefinition definition, ReadOnlyMemory<byte> json)
