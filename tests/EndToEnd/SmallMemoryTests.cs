@@ -16,12 +16,7 @@ public sealed class SmallMemoryTests : ClusterTests
     [Fact]
     public async Task Requests_on_the_largest_rows_stay_within_the_memory()
     {
-        var node = Cluster.Nodes[0];
-        await node.StopAsync();
-
-        // In a container, the runtime takes three quarters of the limit for its heap.
-        node.Start(new Dictionary<string, string> { ["DOTNET_GCHeapHardLimit"] = $"{Memory / 4 * 3:x}" });
-        await Cluster.ReadyAsync();
+        await LimitMemoryAsync(Cluster);
         var lease = (await SendAsync(HttpMethod.Post, "/v1/leases", """{"ttl":"1h"}""")).Json.GetProperty("id");
         var value = new string('v', (4 << 20) - 1);
         for (var row = 0; row < Rows; row++)
@@ -36,13 +31,57 @@ public sealed class SmallMemoryTests : ClusterTests
         Assert.Equal(0, (await SendAsync(HttpMethod.Get, "/v1/kv?count=true")).Json.GetProperty("count").GetInt32());
         var last = await SendAsync(HttpMethod.Get, $"/v1/kv/{Rows - 1}?rev={appended.Json.GetProperty("revision")}");
         Assert.True(last.Text == value + "!");
-        using var process = Process.GetProcessById(node.ProcessId);
+        AssertWithinMemory(Cluster);
+    }
+
+    [Fact]
+    public async Task Transaction_on_the_largest_shared_rows_reaches_the_other_site()
+    {
+        await using var other = await TestCluster.StartAsync(Count, Options);
+        await Task.WhenAll(LimitMemoryAsync(Cluster), LimitMemoryAsync(other));
+        await SendAsync(HttpMethod.Put, "/v1/sites/eu", """{"own":true}""");
+        await SendAsync(HttpMethod.Put, "/v1/sites/us", """{"own":true}""", other);
+        await SendAsync(HttpMethod.Put, "/v1/sites/us", UrlsOf(other));
+        await SendAsync(HttpMethod.Put, "/v1/sites/eu", UrlsOf(Cluster), other);
+        await SendAsync(HttpMethod.Put, "/v1/tables/t", """{"sites":["eu","us"]}""");
+        var (text, rows) = (new string('v', (4 << 20) - 100), Enumerable.Range(0, Rows / 2).ToList());
+        foreach (var row in rows)
+        {
+            await SendAsync(HttpMethod.Put, $"/v1/tables/t/rows/{row}", $$"""{"text":"{{text}}"}""");
+        }
+
+        var patches = rows.Select(row => $$$"""{"op":"patch","table":"t","key":"{{{row}}}","value":{"n":1}}""");
+        await SendAsync(HttpMethod.Post, "/v1/txn", $$"""{"then":[{{string.Join(',', patches)}}]}""");
+        await SendAsync(HttpMethod.Put, "/v1/tables/t/rows/behind", "{}");
+
+        await Eventually.HoldsAsync("the other site has the next write", TimeSpan.FromMinutes(10), async () =>
+            (await other.Nodes[0].Client.SendAsync(HttpMethod.Get, "/v1/tables/t/rows/behind", null)).Status == 200);
+        var last = await SendAsync(HttpMethod.Get, $"/v1/tables/t/rows/{rows[^1]}", at: other);
+        Assert.True(last.Text == $$"""{"text":"{{text}}","n":1}""");
+        AssertWithinMemory(Cluster);
+        AssertWithinMemory(other);
+
+        static string UrlsOf(TestCluster site) => $$"""{"urls":["{{site.Nodes[0].Settings.Url}}"]}""";
+    }
+
+    private static async Task LimitMemoryAsync(TestCluster cluster)
+    {
+        await cluster.Nodes[0].StopAsync();
+
+        // In a container, the runtime takes three quarters of the limit for its heap.
+        cluster.Nodes[0].Start(new Dictionary<string, string> { ["DOTNET_GCHeapHardLimit"] = $"{Memory / 4 * 3:x}" });
+        await cluster.ReadyAsync();
+    }
+
+    private static void AssertWithinMemory(TestCluster cluster)
+    {
+        using var process = Process.GetProcessById(cluster.Nodes[0].ProcessId);
         Assert.InRange(process.PeakWorkingSet64, 1, Memory);
     }
 
-    private async Task<Answer> SendAsync(HttpMethod method, string target, string? body = null)
+    private async Task<Answer> SendAsync(HttpMethod method, string target, string? body = null, TestCluster? at = null)
     {
-        var answer = await Cluster.Nodes[0].Client.SendAsync(method, target, body);
+        var answer = await (at ?? Cluster).Nodes[0].Client.SendAsync(method, target, body);
         Assert.InRange(answer.Status, 200, 201);
         return answer;
     }

@@ -161,7 +161,7 @@ public sealed class SharedModelTests
             return
             [
                 .. rows.Range(SystemTables.Leases, KeyRange.All, rows.Position.Revision)
-                    .Where(lease => ExpiryLeases.DeadlineOf(LeaseRecord.Read(lease.Value.Span)) <= _now)
+                    .Where(lease => ExpiryLeases.ExpiryOf(0, LeaseRecord.Read(lease.Value.Span)).Deadline <= _now)
                     .Select(lease => LeaseRecord.IdOf(lease.Key.Span)),
             ];
         }

@@ -130,8 +130,8 @@ internal abstract record Result
     /// <summary>A backup is ready to be written out.</summary>
     public sealed record BackupReady(PreparedBackup Backup) : Result;
 
-    /// <summary>Changes or rows for another site.</summary>
-    public sealed record SitePageRead(SitePage Page) : Result;
+    /// <summary>Changes or rows for another site, and the further parts of a long transaction.</summary>
+    public sealed record SitePageRead(SitePage Page, IEnumerable<ReadOnlyMemory<byte>>? Rest) : Result;
 
     /// <summary>The linked sites, those that only tables name, and the numbers of open and lost conflicts.</summary>
     public sealed record SitesListed(long Revision, OwnSite? Own, List<SiteStatus> Linked, List<string> Unlinked, long Open, long Lost) : Result;

@@ -62,6 +62,17 @@ internal static class RoomForWrites
             full);
     }
 
+    /// <summary>Why this node has no room to apply so many bytes from another site at once; null when it has.</summary>
+    public static string? RefuseStaged(NodeServices node, long bytes)
+    {
+        // Merged rows are stored beside their records, and a large entry takes three times its values meanwhile.
+        var needed = 6 * bytes;
+        return node.Space?.Look() is { } room && needed > Math.Max(Harmless, room.Free - room.Working)
+            ? $"the disk of {node.Space.Node}, which leads, has {ByteSize.Show(room.Free)} left, and a long "
+                + $"transaction needs {ByteSize.Show(needed + room.Working)} or more while it is applied: {ToDo}"
+            : null;
+    }
+
     /// <summary>
     /// What is removed row by row stays as history until that is dropped: more of it at once than there is room for would fill the disk.
     /// A part of what is left may always go, so that a disk that is low can be cleared.

@@ -127,7 +127,10 @@ internal sealed partial class NodeHost
         try
         {
             var listener = await ApiListener.StartAsync(options.HttpEndPoint, new Dispatcher(api).InvokeAsync, logging, time, connections.Http, options.Security.Certificates?.ForClients);
-            var site = new LocalSite(consensus, store, api.Definitions, time, transaction => RoomForWrites.Refuse(api, transaction)?.Detail);
+            var site = new LocalSite(
+                consensus, store, api.Definitions, time,
+                (transaction, staged) =>
+                    RoomForWrites.Refuse(api, transaction)?.Detail ?? RoomForWrites.RefuseStaged(api, staged));
             api.Sites = new SiteKeeper(site, options, logging.CreateLogger("RaftCluster.Node.Sites"));
             leases.WaitForSiteId = api.Sites.WaitForNameAsync;
             subscriptions.Start();

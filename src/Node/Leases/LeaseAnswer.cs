@@ -18,9 +18,6 @@ public abstract record LeaseAnswer
     /// <summary>Its time was over: its end is proposed, and whatever comes of that, it can't be kept alive meanwhile.</summary>
     public sealed record Ending : LeaseAnswer;
 
-    /// <summary>It was not renewed, because its shared rows are too long for one page between sites.</summary>
-    public sealed record TooLarge : LeaseAnswer;
-
     /// <summary>This node does not lead, or could not prove in time that it does.</summary>
     public sealed record NotLeader : LeaseAnswer;
 }

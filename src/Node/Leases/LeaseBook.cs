@@ -45,6 +45,24 @@ internal sealed class LeaseBook
         }
     }
 
+    /// <summary>Lets a lease last until a moment at least, also if it is new or its end was proposed.</summary>
+    public void Renew(long id, long created, TimeSpan term, TimeSpan ends)
+    {
+        if (!_leases.TryGetValue(id, out var known))
+        {
+            Add(id, created, term, ends - term);
+        }
+        else if (known.Created < created)
+        {
+            (known.Created, known.Ends) = (created, Later(known.Ends, ends));
+            if (known.IsEnding)
+            {
+                known.IsEnding = false;
+                _due.Enqueue(id, known.Ends);
+            }
+        }
+    }
+
     /// <summary>The lease is no more.</summary>
     /// <returns>False when that is long known, and another one may have its id.</returns>
     public bool Remove(long id, long created)
@@ -174,7 +192,7 @@ internal sealed class LeaseBook
 
     private sealed class Entry
     {
-        public required long Created { get; init; }
+        public required long Created { get; set; }
 
         public required TimeSpan Term { get; init; }
 

@@ -10,6 +10,16 @@ public sealed partial class LeaseKeeper
     /// <summary>Waits until a restored site has its new id, since the end of a merged row is a write of it.</summary>
     internal Func<CancellationToken, Task> WaitForSiteId { get; set; } = static _ => Task.CompletedTask;
 
+    /// <inheritdoc/>
+    public void Renewed(long id, long created, long ttlMs, long leftMs)
+    {
+        lock (_gate)
+        {
+            _tenure?.Book.Renew(id, created, TimeSpan.FromMilliseconds(ttlMs), Now + TimeSpan.FromMilliseconds(leftMs));
+            Arm();
+        }
+    }
+
     /// <summary>
     /// Counts the leases of shared rows to their deadlines, in place of a full term. Finding them reads the versions of
     /// each row, so no request waits for that.

@@ -16,8 +16,9 @@ internal sealed class ChangeParts(long mostBytes)
     private readonly Dictionary<string, bool> _isSmall = new(StringComparer.Ordinal);
     private ArrayBufferWriter<byte> _open = new();
     private long _bytes;
+    private StagedParts _staged;
 
-    /// <summary>The changes behind the full parts.</summary>
+    /// <summary>The changes behind the full parts, without those that are staged.</summary>
     public ReadOnlyMemory<byte> Rest => _open.WrittenMemory;
 
     /// <summary>Adds a change of a row.</summary>
@@ -67,9 +68,31 @@ internal sealed class ChangeParts(long mostBytes)
     {
         for (; _full.TryPeek(out var part); _full.Dequeue())
         {
-            site = await local.ApplyAsync(site, part, tables, stop);
+            site = await local.ApplyAsync(site, _staged, part, tables, stop);
+            _staged = default;
         }
 
         return site;
     }
+
+    /// <summary>Applies the full parts, and moves most of a long open one from memory into the store.</summary>
+    /// <returns>The site's row with its new revision.</returns>
+    public async Task<SiteRow> MakeRoomAsync(
+        LocalSite local, SiteRow site, IEnumerable<Table> tables, CancellationToken stop)
+    {
+        site = await ApplyFullAsync(local, site, tables, stop);
+        (site, _staged, var left) = await local.StageAsync(site, _staged, Rest, stop);
+        if (left.Length < _open.WrittenCount)
+        {
+            var copy = left.ToArray();
+            _open.ResetWrittenCount();
+            _open.Write(copy);
+        }
+
+        return site;
+    }
+
+    /// <summary>Applies the last part, behind <see cref="ApplyFullAsync"/>, with the site's row.</summary>
+    public Task ApplyRestAsync(LocalSite local, SiteRow site, IEnumerable<Table> tables, CancellationToken stop) =>
+        local.ApplyAsync(site, _staged, Rest, tables, stop);
 }

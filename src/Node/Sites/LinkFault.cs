@@ -46,6 +46,7 @@ internal sealed class LinkFault(LinkReason reason, string message) : Exception(m
     public static LinkFault Of(Exception fault) => fault switch
     {
         _ when fault.GetBaseException() is LinkFault link => link,
+        OutOfMemoryException => new(LinkReason.Here, "this node has too little memory for its changes"),
         OperationCanceledException => new(LinkReason.Unreachable, "it does not answer in time"),
         HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } => new(LinkReason.Tls, $"TLS fails: {fault.GetBaseException().Message}"),
         HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError } =>

@@ -1,4 +1,4 @@
-using System.Collections.Immutable;
+using System.Collections.Concurrent;
 using System.Text;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Tables;
@@ -11,15 +11,22 @@ namespace RaftCluster.Node.Sites;
 /// <param name="Store">The rows.</param>
 /// <param name="Definitions">Finds tables.</param>
 /// <param name="Time">The node's clock.</param>
-/// <param name="RefuseRoom">Says why the disks have no room for a transaction; null when they have.</param>
-internal sealed record LocalSite(IConsensus Consensus, IStateMachine Store, Definitions Definitions, TimeProvider Time, Func<byte[], string?> RefuseRoom)
+/// <param name="RefuseRoom">
+/// Says why the disks have no room for a transaction and so many bytes of staged changes; null when they have.
+/// </param>
+internal sealed record LocalSite(
+    IConsensus Consensus, IStateMachine Store, Definitions Definitions, TimeProvider Time,
+    Func<byte[], long, string?> RefuseRoom)
 {
-    /// <summary>The most bytes of changes in one entry.</summary>
-    private const int LongestPart = 4 << 20;
-
     private const int MostCopiesInRow = 4;
 
     private static readonly TimeSpan _proposal = TimeSpan.FromSeconds(60);
+
+    /// <summary>
+    /// The bytes that each link has staged at most since it last applied such a list. Each try leaves its parts as
+    /// history, so a link must not begin again before there is room for as many.
+    /// </summary>
+    private readonly ConcurrentDictionary<string, long> _tried = new(StringComparer.Ordinal);
 
     /// <summary>The cluster's clock, in microseconds since 1970.</summary>
     public long Now => SharedChanges.Now(Consensus.Clock);
@@ -34,9 +41,6 @@ internal sealed record LocalSite(IConsensus Consensus, IStateMachine Store, Defi
         }
     }
 
-    /// <summary>Removes the parts that a link had staged.</summary>
-    public static Operation DropStaged(string site) => new Operation.DeleteRange(SystemTables.Staged, StagedBy(site), KeyRange.Prefix(StagedBy(site)).End);
-
     /// <summary>
     /// Applies changes of a site, and writes its row with them: both or neither, and only if the row is as it was read. So no change is skipped or
     /// applied out of its order, whatever crashes and whoever leads.
@@ -46,27 +50,46 @@ internal sealed record LocalSite(IConsensus Consensus, IStateMachine Store, Defi
     /// <param name="tables">The definitions that they were checked against.</param>
     /// <param name="stop">Gives up.</param>
     /// <returns>The row with its new revision.</returns>
-    public async Task<SiteRow> ApplyAsync(SiteRow site, ReadOnlyMemory<byte> changes, IEnumerable<Table> tables, CancellationToken stop)
-    {
-        var staged = changes.Length > LongestPart ? StagedBy(site.Name) : [];
-        for (var part = 0; changes.Length > LongestPart; part++, changes = changes[LongestPart..])
-        {
-            // Each part writes the site's row as it is, so parts of two attempts can't mix.
-            ImmutableArray<Operation> stage =
-            [
-                new Operation.Put(SystemTables.Staged, (byte[])[.. staged, (byte)(part >> 7), (byte)(part & 127)], changes[..LongestPart], null),
-                new Operation.Rewrite(SystemTables.Sites, Encoding.UTF8.GetBytes(site.Name), null, null),
-            ];
-            site = site with { Revision = await ProposeAsync(new Transaction([], [site.Unchanged()], part == 0 ? stage.Insert(0, DropStaged(site.Name)) : stage, []), stop) };
-        }
+    public Task<SiteRow> ApplyAsync(
+        SiteRow site, ReadOnlyMemory<byte> changes, IEnumerable<Table> tables, CancellationToken stop) =>
+        ApplyAsync(site, default, changes, tables, stop);
 
+    /// <summary>The same for changes whose beginning is staged.</summary>
+    public async Task<SiteRow> ApplyAsync(
+        SiteRow site, StagedParts staged, ReadOnlyMemory<byte> changes, IEnumerable<Table> tables,
+        CancellationToken stop)
+    {
+        (site, staged, changes) = await StageAsync(site, staged, changes, stop);
         (site, var puts) = site.ToPuts(MayKeepCopiesApart(site));
+        var prefix = staged.Count > 0 ? StagedParts.PrefixOf(site.Name) : [];
         var merge = new Transaction(
             [.. tables.Take(Transaction.MaximumRequirements).Select(static table => table.Requirement!.Value)],
             [site.Unchanged()],
-            [new Operation.MergeChanges(site.Id, changes, staged), .. puts],
+            [new Operation.MergeChanges(site.Id, changes, prefix), .. puts, .. DropLeftOver(site.Name, staged)],
             []);
-        return site with { Revision = await ProposeAsync(merge, site.EntryFormat, stop) };
+        site = site with { Revision = await ProposeAsync(merge, site.EntryFormat, stop, staged.Bytes) };
+        if (staged.Count > 0)
+        {
+            _ = _tried.TryRemove(site.Name, out _);
+        }
+
+        return site;
+    }
+
+    /// <summary>Stages changes, but for the last ones that fit into one entry.</summary>
+    /// <returns>The row with its new revision, all parts so far, and those last changes.</returns>
+    public async Task<(SiteRow Site, StagedParts Staged, ReadOnlyMemory<byte> Left)> StageAsync(
+        SiteRow site, StagedParts staged, ReadOnlyMemory<byte> changes, CancellationToken stop)
+    {
+        for (; changes.Length > StagedParts.Longest; changes = changes[StagedParts.Longest..])
+        {
+            var next = staged.ToNext(site, changes[..StagedParts.Longest]);
+            staged = new StagedParts(staged.Count + 1, staged.Bytes + StagedParts.Longest);
+            var needed = _tried[site.Name] = Math.Max(staged.Bytes, _tried.GetValueOrDefault(site.Name));
+            site = site with { Revision = await ProposeAsync(next, EntryFormats.OfLeaderless, stop, needed) };
+        }
+
+        return (site, staged, changes);
     }
 
     /// <summary>Finds a table as it is now.</summary>
@@ -104,12 +127,13 @@ internal sealed record LocalSite(IConsensus Consensus, IStateMachine Store, Defi
             (OwnSite.Read(rows)! with { Rules = 2 }).ToReplace(rows), EntryFormats.OfSharedExpiry, stop);
     }
 
-    private async Task<long> ProposeAsync(Transaction transaction, byte format, CancellationToken stop)
+    private async Task<long> ProposeAsync(Transaction transaction, byte format, CancellationToken stop, long staged = 0)
     {
         var encoded = EntryCodec.EncodeTransactionOf(
             Rules is null ? format : Math.Max(format, EntryFormats.OfSharedExpiry), transaction);
         // Positions and names take no room to speak of, and a confirmation lets history go.
-        if (transaction.Then.Any(static one => one is Operation.MergeChanges { Changes.IsEmpty: false } or { Table: SystemTables.Staged }) && RefuseRoom(encoded) is { } full)
+        if ((staged > 0 || transaction.Then is [Operation.MergeChanges { Changes.IsEmpty: false }, ..])
+            && RefuseRoom(encoded, staged) is { } full)
         {
             throw new LinkFault(LinkReason.Here, full);
         }
@@ -140,5 +164,10 @@ internal sealed record LocalSite(IConsensus Consensus, IStateMachine Store, Defi
         return OwnSite.Read(rows)?.Format >= PageFormats.Second;
     }
 
-    private static byte[] StagedBy(string site) => Encoding.UTF8.GetBytes($"{site}/");
+    /// <summary>A try that broke off leaves its parts, and a third site may bring those changes first.</summary>
+    private Operation[] DropLeftOver(string site, StagedParts staged)
+    {
+        using var rows = Store.Read();
+        return staged.Count == 0 && StagedParts.AreIn(rows, site) ? [StagedParts.Drop(site)] : [];
+    }
 }

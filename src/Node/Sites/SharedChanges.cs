@@ -25,11 +25,17 @@ internal sealed class SharedChanges
     /// <summary>A page ends after so many rows or revisions, also when none of them is for the site.</summary>
     private const int MostLooked = 20_000;
 
-    private readonly IRowReader _rows;
+    /// <summary>The same for the bytes of records, so that the site gets an answer before it gives up.</summary>
+    private const int MostRead = 64 << 20;
+
     private readonly ulong _asker;
     private readonly Dictionary<string, Table> _tables;
     private readonly PageHead _head;
     private readonly ArrayBufferWriter<byte> _changes = new();
+    private IRowReader _rows;
+    private Progress? _cut;
+    private bool _moved;
+    private long _read;
     private int _count;
 
     /// <param name="rows">A read view.</param>
@@ -81,6 +87,9 @@ internal sealed class SharedChanges
     /// <summary>Whether <see cref="Follow"/> met a definition, of which the site may have to hear.</summary>
     public bool MetDefinition { get; private set; }
 
+    /// <summary>Whether <see cref="ReadRest"/> has anything.</summary>
+    public bool HasRest => _cut is not null;
+
     /// <summary>A clock's time in microseconds since 1970.</summary>
     public static long Now(TimeProvider clock) => (clock.GetUtcNow() - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
 
@@ -93,7 +102,7 @@ internal sealed class SharedChanges
     /// <summary>Whether the place in a copy is behind all rows and tombstones.</summary>
     public static bool IsAmongLost(byte[] after) => after is [(byte)Stage.Lost, ..];
 
-    /// <summary>Reads whole transactions from a revision on.</summary>
+    /// <summary>Reads transactions from a revision on. The last one may go on in <see cref="ReadRest"/>.</summary>
     public SitePage Follow(long from)
     {
         var first = HistoryMark.Of(_rows, from - 1);
@@ -103,37 +112,44 @@ internal sealed class SharedChanges
                 _head with { Next = from > _head.Revision ? from : 0, Before = first, Last = first }, default);
         }
 
-        var (next, moved, last) = (from, false, first);
+        var (next, last) = (from, first);
         using var walk = _rows.Changes(new ChangePlace(from));
         walk.ShowsRanges = true;
         while (_count < MostChanges && next - from < MostLooked && _changes.WrittenCount < MostBytes
-            && walk.NextTransaction())
+            && _read < MostRead && walk.NextTransaction())
         {
-            var (before, hasRecords, dropsLost) = (_changes.WrittenCount, false, false);
-            while (walk.NextChange())
-            {
-                moved |= !walk.Table.SequenceEqual("$sites"u8);
-                MetDefinition |= walk.Table.SequenceEqual("$tables"u8);
-                hasRecords |= walk.Table.SequenceEqual("$versions"u8);
-                dropsLost |= DropsLost(walk);
-                Tell(walk);
-            }
-
-            if (hasRecords && dropsLost && Format >= PageFormats.Second)
-            {
-                // Lost versions that go for their age or number go without a write, and at each site by themselves.
-                TellReplaced(walk);
-            }
-
+            _cut = TellTransaction(walk, default);
             (next, last) = (walk.Revision + 1, new HistoryMark(walk.Revision, walk.Time));
-            if (_changes.WrittenCount > before)
-            {
-                SiteChange.Commit.WriteTo(_changes);
-                _count++;
-            }
         }
 
-        return PageOf(_head with { Next = next, Moved = moved, Before = first, Last = last });
+        return PageOf(_head with { Next = next, Moved = _moved, Before = first, Last = last });
+    }
+
+    /// <summary>
+    /// Reads the rest of the last transaction of <see cref="Follow"/> in parts, each valid until the next. No view is
+    /// held between them, since the site may be slow.
+    /// </summary>
+    /// <exception cref="IOException">The history of that transaction was dropped meanwhile.</exception>
+    public IEnumerable<ReadOnlyMemory<byte>> ReadRest(IStateMachine store)
+    {
+        for (var cut = _cut; cut is { } from;)
+        {
+            _changes.ResetWrittenCount();
+            using (_rows = store.Read())
+            {
+                if (from.Place.Revision < _rows.OldestRevision)
+                {
+                    throw new IOException($"the history of revision {from.Place.Revision} was dropped");
+                }
+
+                using var walk = _rows.Changes(from.Place);
+                walk.ShowsRanges = true;
+                Invariant.Holds(walk.NextTransaction(), "a revision that was read stays");
+                cut = TellTransaction(walk, from);
+            }
+
+            yield return _changes.WrittenMemory;
+        }
     }
 
     /// <summary>Reads a table as it was at a revision: its rows, its tombstones, and the versions that lost.</summary>
@@ -173,7 +189,8 @@ internal sealed class SharedChanges
             foreach (var row in _rows.Range(stage switch { Stage.Rows => name, Stage.Removed => SystemTables.Versions, _ => SystemTables.Conflicts }, keys, revision))
             {
                 Copy(table, stage, row, revision);
-                if (++looked == MostLooked || _changes.WrittenCount >= MostBytes / 2)
+                _read += stage == Stage.Removed ? row.Value.Length : 0;
+                if (++looked == MostLooked || _changes.WrittenCount >= MostBytes / 2 || _read >= MostRead)
                 {
                     return PageOf(
                         head with
@@ -205,6 +222,48 @@ internal sealed class SharedChanges
         }
     }
 
+    /// <summary>Tells the transaction on which a walk stands, until the page has twice its usual length.</summary>
+    /// <returns>Where to go on; null when all is told.</returns>
+    private Progress? TellTransaction(IChangeWalk walk, Progress at)
+    {
+        var before = _changes.WrittenCount;
+        while (_changes.WrittenCount < 2 * MostBytes)
+        {
+            if (!walk.NextChange())
+            {
+                // Lost versions that go for their age or number go without a write, and at each site by themselves.
+                if (at is { HasRecords: true, DropsLost: true, IsSecondPass: false } && Format >= PageFormats.Second)
+                {
+                    walk.Rewind();
+                    at.IsSecondPass = true;
+                    continue;
+                }
+
+                if (at.Place.Revision != 0 || _changes.WrittenCount > before)
+                {
+                    SiteChange.Commit.WriteTo(_changes);
+                    _count++;
+                }
+
+                return null;
+            }
+
+            if (at.IsSecondPass)
+            {
+                TellReplaced(walk);
+                continue;
+            }
+
+            _moved |= !walk.Table.SequenceEqual("$sites"u8);
+            MetDefinition |= walk.Table.SequenceEqual("$tables"u8);
+            at.HasRecords |= walk.Table.SequenceEqual("$versions"u8);
+            at.DropsLost |= DropsLost(walk);
+            Tell(walk);
+        }
+
+        return at with { Place = walk.Place };
+    }
+
     private void Tell(IChangeWalk walk)
     {
         var isRecord = walk.Table.SequenceEqual("$versions"u8);
@@ -222,6 +281,7 @@ internal sealed class SharedChanges
             return;
         }
 
+        _read += written.Value.Length;
         if (!isRecord)
         {
             var lost = ConflictRecord.Read(written.Value);
@@ -245,15 +305,12 @@ internal sealed class SharedChanges
 
     private void TellReplaced(IChangeWalk walk)
     {
-        for (walk.Rewind(); walk.NextChange();)
+        if (DropsLost(walk)
+            && _tables.TryGetValue(Encoding.UTF8.GetString(walk.Key[..walk.Key.IndexOf((byte)0)]), out var table)
+            && walk.ReadBefore() is { } dropped
+            && ConflictRecord.Read(dropped.Value) is var lost)
         {
-            if (DropsLost(walk)
-                && _tables.TryGetValue(Encoding.UTF8.GetString(walk.Key[..walk.Key.IndexOf((byte)0)]), out var table)
-                && walk.ReadBefore() is { } dropped
-                && ConflictRecord.Read(dropped.Value) is var lost)
-            {
-                AddReplaced(table, lost.Key, lost.Versions.Newest!.Stamp);
-            }
+            AddReplaced(table, lost.Key, lost.Versions.Newest!.Stamp);
         }
     }
 
@@ -269,17 +326,14 @@ internal sealed class SharedChanges
     private SharedRecord WithLease(SharedRecord record, Row? row, long revision)
     {
         if (row is not { Lease: > 0 } || _head.Site.Format < PageFormats.Second
-            || record.Expiries.OfRow(record.Versions) != 0
+            || !record.Expiries.OfRow(record.Versions).IsNever
             || _rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(row.Lease), revision) is not { } lease)
         {
             return record;
         }
 
-        // A lease that is there after its deadline was kept alive.
-        var deadline = ExpiryLeases.DeadlineOf(LeaseRecord.Read(lease.Value.Span));
-        return deadline > _head.Clock
-            ? record with { Expiries = record.Expiries.With(record.Versions.Newest!.Stamp, deadline) }
-            : record;
+        var expiry = ExpiryLeases.ExpiryOf(row.Lease, LeaseRecord.Read(lease.Value.Span), _head.Clock);
+        return record with { Expiries = record.Expiries.With(record.Versions.Newest!.Stamp, expiry) };
     }
 
     private SitePage PageOf(PageHead head) => new(head, _changes.WrittenMemory) { Format = NeedsFormat };
@@ -297,4 +351,7 @@ internal sealed class SharedChanges
             _count++;
         }
     }
+
+    /// <summary>How far a transaction is told. The second pass tells the lost versions that it dropped.</summary>
+    private record struct Progress(ChangePlace Place, bool HasRecords, bool DropsLost, bool IsSecondPass);
 }

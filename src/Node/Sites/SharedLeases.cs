@@ -17,7 +17,7 @@ internal static class SharedLeases
     {
         using (var rows = store.Read())
         {
-            if (!RenewedRows(rows, definitions, id).Any())
+            if (!IsShared(rows, definitions, id))
             {
                 return true;
             }
@@ -27,32 +27,18 @@ internal static class SharedLeases
         return await consensus.ProposeAsync(renewal, Durability.Quorum, cancellation) is Proposal.Done;
     }
 
-    /// <summary>Whether a renewal would send more than so many bytes of rows to the other sites.</summary>
-    public static bool IsTooLarge(IStateMachine store, Definitions definitions, long id, long mostBytes)
-    {
-        using var rows = store.Read();
-        var bytes = 0L;
-        return RenewedRows(rows, definitions, id).Any(
-            row => (bytes += SharedLimits.WeightOf(rows, row.Table, row.Key.Span)) > mostBytes);
-    }
-
-    private static IEnumerable<(Table Table, ReadOnlyMemory<byte> Key)> RenewedRows(
-        IRowReader rows, Definitions definitions, long id)
+    private static bool IsShared(IRowReader rows, Definitions definitions, long id)
     {
         var revision = rows.Position.Revision;
         if (OwnSite.Read(rows)?.Rules is null
-            || rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(id), revision) is not { } lease
-            || !LeaseRecord.Read(lease.Value.Span).Implicit)
+            || rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(id), revision) is not { } stored
+            || LeaseRecord.Read(stored.Value.Span) is not { Implicit: true } lease)
         {
-            yield break;
+            return false;
         }
 
-        foreach (var (name, key) in rows.RowsOfLease(id))
-        {
-            if (definitions.Find(rows, name, revision) is { Definition.Sites.IsEmpty: false } table)
-            {
-                yield return (table, key);
-            }
-        }
+        // A lease that other sites have known may get shared rows again, so its deadline must stay true.
+        return lease.SharedId != 0 || rows.RowsOfLease(id).Any(
+            row => definitions.Find(rows, row.Table, revision) is { Definition.Sites.IsEmpty: false });
     }
 }

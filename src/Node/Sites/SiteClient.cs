@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Http.Headers;
@@ -65,8 +64,10 @@ internal sealed class SiteClient(NodeOptions options) : IDisposable
     /// <param name="url">One of its nodes.</param>
     /// <param name="query">The page.</param>
     /// <param name="silence">How long nothing may come. The whole answer has no limit: a long transaction on a slow link takes its time.</param>
+    /// <param name="body">Takes the answer, and has the changes that the result lacks.</param>
     /// <param name="stop">Gives up.</param>
-    public async Task<SitePage> AskAsync(OwnSite own, string site, Uri url, string query, TimeSpan silence, CancellationToken stop)
+    public async Task<SitePage> AskAsync(
+        OwnSite own, string site, Uri url, string query, TimeSpan silence, PageBody body, CancellationToken stop)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(stop);
         limit.CancelAfter(silence);
@@ -77,23 +78,16 @@ internal sealed class SiteClient(NodeOptions options) : IDisposable
         var known = _heard.Of(site);
         request.Headers.TryAddWithoutValidation(
             "Accept", $"{SitePage.ContentType}; format={own.Format}; list={SiteIds.Text(known?.Id ?? 0)}");
-        using var answer = await SendAsync(site, request, HttpCompletionOption.ResponseHeadersRead, limit.Token);
+        var answer = await SendAsync(site, request, HttpCompletionOption.ResponseHeadersRead, limit.Token);
         if (answer.Content.Headers.ContentType?.MediaType != SitePage.ContentType)
         {
-            await answer.Content.LoadIntoBufferAsync(LongestRefusal, limit.Token);
-            throw Refusal(own.Name, site, answer, await answer.Content.ReadAsByteArrayAsync(limit.Token));
+            using var refusal = answer;
+            await refusal.Content.LoadIntoBufferAsync(LongestRefusal, limit.Token);
+            throw Refusal(own.Name, site, refusal, await refusal.Content.ReadAsByteArrayAsync(limit.Token));
         }
 
-        await using var body = await answer.Content.ReadAsStreamAsync(limit.Token);
-        var page = new ArrayBufferWriter<byte>((int)Math.Min(answer.Content.Headers.ContentLength ?? 0, 16 << 20) + 1);
-        while (await body.ReadAsync(page.GetMemory(), limit.Token) is > 0 and var read)
-        {
-            page.Advance(read);
-            limit.CancelAfter(silence);
-        }
-
-        var whole = SitePage.Read(page.WrittenMemory, own.Format);
-        return whole with { Head = _heard.Complete(site, known, whole.Head) };
+        var page = await body.BeginAsync(answer, own.Format, silence, stop);
+        return page with { Head = _heard.Complete(site, known, page.Head) };
     }
 
     /// <inheritdoc/>

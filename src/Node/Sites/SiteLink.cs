@@ -1,7 +1,5 @@
 using System.Globalization;
 using RaftCluster.Node.Configuration;
-using RaftCluster.Node.Tables;
-using RaftCluster.StateMachine.Sites;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Sites;
@@ -15,9 +13,6 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
 {
     /// <summary>A confirmation of so many revisions is stored for its own sake, so that their history can go.</summary>
     private const long WorthNoting = 1000;
-
-    /// <summary>The transactions of a page are applied in entries of about this size.</summary>
-    private const int MostBytes = 8 << 20;
 
     /// <summary>While writes keep coming, they gather for so long. Few large entries cost less than many small ones.</summary>
     private static readonly TimeSpan _gather = TimeSpan.FromMilliseconds(10);
@@ -54,7 +49,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
                 local.Consensus.Fail(failed);
                 return;
             }
-            catch (Exception failed) when (failed is not OutOfMemoryException)
+            catch (Exception failed)
             {
                 // Nothing that another site answers may end the link, or the node.
                 var fault = LinkFault.Of(failed);
@@ -78,7 +73,9 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             : (site.Revision, site.Position + 1, false, local.Time.GetTimestamp(), site.Mark);
         var from = _cursor.Next;
         var wait = Duration.Format(!_isAtRest ? TimeSpan.Zero : _comparison is null ? SiteClient.Poll : _gather);
-        var page = await AskAsync(own, site, string.Create(CultureInfo.InvariantCulture, $"from={from}&wait={wait}"), stop);
+        var query = string.Create(CultureInfo.InvariantCulture, $"from={from}&wait={wait}");
+        using var body = new PageBody(StagedParts.Longest);
+        var page = await AskAsync(own, site, query, body, stop);
         var head = page.Head;
         _isAtRest = false;
         if (await _history.RecoverAsync(own, head, stop))
@@ -138,7 +135,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
 #if CHAOS
         page = StateMachine.Mutant.Is(StateMachine.SiteMutants.IgnorePosition) && _failures > 0 ? new SitePage(head with { Next = head.Revision + 1 }, default) : page;
 #endif
-        var count = await FollowAsync(own, site, page, followed, stop);
+        var count = await FollowAsync(own, site, page, body, followed, stop);
         foreach (var table in followed.Where(table => table.Told.Revision < head.Next))
         {
             await _tables.TakeHomesAsync(table, own.Name, name, stop);
@@ -180,7 +177,8 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         if (_copy is not { } copy || !copy.IsOf(site, tables) || (revision ?? copy.Revision) != copy.Revision)
         {
             _copy = copy = new TableTransfer(
-                local, site.Id, revision ?? head.Revision, tables.ConvertAll(static table => table.Copy));
+                local, site.Id, revision ?? head.Revision, tables.ConvertAll(static table => table.Copy),
+                Math.Max(1, tables.Max(static table => table.Here.Definition.Sites.Length) - 1));
         }
 
         var pages = 0;
@@ -208,45 +206,23 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
     /// <summary>Applies a page.</summary>
     /// <returns>How many transactions it had.</returns>
     private async Task<int> FollowAsync(
-        OwnSite own, SiteRow site, SitePage page, List<LinkedTable> followed, CancellationToken stop)
+        OwnSite own, SiteRow site, SitePage page, PageBody body, List<LinkedTable> followed, CancellationToken stop)
     {
-        var (head, tables) = (page.Head, followed.ToDictionary(static table => table.Here.Name, static table => table.Here, StringComparer.Ordinal));
-        var (changes, count, now) = (new ChangeParts(MostBytes), 0, local.Now);
-        var (written, isAwaited) = (new Dictionary<string, Table>(StringComparer.Ordinal), false);
-        using (var rows = local.Store.Read())
+        var (head, heard) = (page.Head, new HeardPage(local, own, followed));
+        heard.Add(page.Changes);
+        while (!body.IsAtEnd)
         {
-            foreach (var change in SiteChange.ReadAll(page.Changes))
-            {
-                if (change.Kind == SiteChangeKind.Commit)
-                {
-                    changes.Add(change);
-                    changes.MayCut();
-                    count++;
-                }
-                else if (tables.TryGetValue(change.Table, out var table))
-                {
-                    var record = HeardChanges.Check(change, table, now);
-                    // A write that was sent to its home is answered when the position has passed it.
-                    isAwaited |= !table.Definition.Homes.IsEmpty;
-                    if (table.Definition.Sites.Length == 2 || HeardChanges.IsNew(rows, table, change.Kind, record))
-                    {
-                        var isJustLost = change.Kind == SiteChangeKind.Lost && own.Rules is not null;
-                        changes.Add(
-                            rows, isJustLost ? change with { Kind = SiteChangeKind.JustLost } : change, record.Key);
-                        written[table.Name] = table;
-                    }
-                }
-            }
+            site = await heard.Parts.MakeRoomAsync(local, site, heard.Written, stop);
+            heard.Add(await body.ReadAsync(stop));
         }
 
         // The changes of a table that is not followed are skipped, so its copy must not count again.
-        var copied = site.Copied.Select(
-            copy => tables.ContainsKey(copy.Table) ? copy : copy with { Here = 0 }).ToList();
-        var (hasRows, moved) = (written.Count > 0, _cursor.Moved || head.Moved);
+        var copied = site.Copied.Select(copy => heard.Follows(copy.Table) ? copy : copy with { Here = 0 }).ToList();
+        var (hasRows, moved) = (heard.Written.Count > 0, _cursor.Moved || head.Moved);
         var isDue = (moved || head.Confirmed - site.Confirmed >= WorthNoting) && !head.Tables.IsEmpty && local.Time.GetElapsedTime(_cursor.Noted) >= SiteClient.Poll / 2;
-        if (hasRows || isAwaited || isDue || !copied.SequenceEqual(site.Copied))
+        if (hasRows || heard.IsAwaited || isDue || !copied.SequenceEqual(site.Copied))
         {
-            site = await changes.ApplyFullAsync(local, site, written.Values, stop);
+            site = await heard.Parts.ApplyFullAsync(local, site, heard.Written, stop);
             site = site with
             {
                 Position = head.Next - 1,
@@ -254,11 +230,13 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
                 Confirmed = head.Confirmed,
                 Copied = [.. copied],
             };
-            _ = await local.ApplyAsync(site, hasRows ? changes.Rest : default, written.Values, stop);
+            await (hasRows
+                ? heard.Parts.ApplyRestAsync(local, site, heard.Written, stop)
+                : local.ApplyAsync(site, default, [], stop));
         }
 
         _cursor = _cursor with { Next = head.Next, Moved = moved, Mark = head.Last };
-        return count;
+        return heard.Transactions;
     }
 
     private void Advance(PageHead head, List<LinkedTable> followed, string? toCopy)
@@ -284,10 +262,19 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         };
     }
 
+    /// <summary>Asks for a page of a copy, which is short enough to be read whole.</summary>
     private async Task<SitePage> AskAsync(OwnSite own, SiteRow site, string query, CancellationToken stop)
     {
+        using var body = new PageBody(int.MaxValue);
+        return await AskAsync(own, site, query, body, stop);
+    }
+
+    private async Task<SitePage> AskAsync(
+        OwnSite own, SiteRow site, string query, PageBody body, CancellationToken stop)
+    {
         // A huge transaction takes the other site long to read, so every fifth try is patient.
-        var page = await client.AskAsync(own, name, site.Urls[_turn % site.Urls.Length], query, _timeouts % 5 == 4 ? _silence * 10 : _silence, stop);
+        var silence = _timeouts % 5 == 4 ? _silence * 10 : _silence;
+        var page = await client.AskAsync(own, name, site.Urls[_turn % site.Urls.Length], query, silence, body, stop);
         var head = page.Head;
         if (head.Site.Name != name)
         {

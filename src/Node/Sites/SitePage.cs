@@ -34,6 +34,10 @@ internal sealed record SitePage(PageHead Head, ReadOnlyMemory<byte> Changes)
         return page;
     }
 
+    /// <summary>Where the changes begin in a page that begins with these bytes.</summary>
+    public static long StartOfChanges(ReadOnlySpan<byte> page) =>
+        page.Length < Prefix ? Prefix : Prefix + (long)BinaryPrimitives.ReadInt32LittleEndian(page[1..]);
+
     /// <summary>The same page with a hash in place of its changes.</summary>
     public SitePage ToDigest() =>
         this with { Head = Head with { Digest = XxHash3.HashToUInt64(Changes.Span) }, Changes = default };

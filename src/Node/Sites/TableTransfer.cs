@@ -14,12 +14,16 @@ namespace RaftCluster.Node.Sites;
 /// <param name="source">The other site's id.</param>
 /// <param name="revision">Its revision.</param>
 /// <param name="copies">The tables.</param>
-internal sealed class TableTransfer(LocalSite local, ulong source, long revision, IReadOnlyList<CopiedTable> copies)
+/// <param name="links">How many links may copy them at once.</param>
+internal sealed class TableTransfer(
+    LocalSite local, ulong source, long revision, IReadOnlyList<CopiedTable> copies, int links)
 {
     /// <summary>Differences beyond this size are applied in parts: one revision holds up all writes of the cluster.</summary>
     private const int MostGathered = 32 << 20;
 
-    private readonly ChangeParts _gathered = new(MostGathered);
+    private readonly ChangeParts _gathered =
+        new(Math.Min(MostGathered, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 12 / links));
+
     private readonly List<SiteChange> _forgotten = [];
     private HistoryMark? _mark;
     private bool? _isFirst;

@@ -8,20 +8,12 @@ namespace RaftCluster.Node.Tables;
 
 /// <summary>
 /// Bounds a write to shared tables before it enters the log. Every node of every site holds several objects for each
-/// element while it merges, and a page between sites has whole transactions. No node can refuse then.
+/// element while it merges, and no node can refuse then.
 /// </summary>
 internal static class SharedLimits
 {
-    /// <summary>The record of a merged row has a stamp beside each element.</summary>
-    private const int MergedWeight = 4;
-
-    private static readonly long _heap = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
-
     /// <summary>The columns, elements and members of a row: 64 for each MiB of the heap, as without a leader.</summary>
-    public static long MostItems => _heap >> 14;
-
-    /// <summary>The bytes of the rows that one transaction changes in parts.</summary>
-    public static long MostBytes => Math.Min(_heap / 16, 1 << 30);
+    public static long MostItems { get; } = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes >> 14;
 
     /// <summary>Refuses a whole row.</summary>
     public static Fault? CheckRow(TableDefinition definition, JsonElement row, long most) =>
@@ -57,40 +49,13 @@ internal static class SharedLimits
         return null;
     }
 
-    /// <summary>Refuses a branch of a transaction. A short one can name many long rows, and sends each whole.</summary>
+    /// <summary>Refuses a branch of a transaction, whose patches of one row count together.</summary>
     public static Fault? CheckBranch(
-        IRowReader rows, IReadOnlyDictionary<string, Table> tables, IEnumerable<Operation> branch, long mostItems,
-        long mostBytes)
-    {
-        var changed = branch
-            .Where(one => one is Operation.Patch or Operation.Add or Operation.Append
-                && !tables[one.Table].Definition.Sites.IsEmpty)
-            .GroupBy(static one => (one.Table, Convert.ToHexString(one.Touches()[0].Start.Span)));
-        var bytes = 0L;
-        foreach (var ofRow in changed)
-        {
-            var table = tables[ofRow.Key.Table];
-            bytes += WeightOf(rows, table, ofRow.First().Touches()[0].Start.Span);
-            if (bytes > mostBytes)
-            {
-                var detail = $"changes more than {mostBytes} bytes of shared rows: use several transactions";
-                return new Fault("", detail, FaultKind.TooLong);
-            }
-
-            if (ofRow.OfType<Operation.Patch>().ToList() is [_, ..] patches
-                && CheckPatches(rows, table.Definition, patches, mostItems) is { } many)
-            {
-                return many;
-            }
-        }
-
-        return null;
-    }
-
-    /// <summary>What a row counts for against <see cref="MostBytes"/>.</summary>
-    public static long WeightOf(IRowReader rows, Table table, ReadOnlySpan<byte> key) =>
-        (rows.Get(table.Name, key, rows.Position.Revision)?.Value.Length ?? 0L)
-        * (IsBounded(table.Definition) ? MergedWeight : 1);
+        IRowReader rows, IReadOnlyDictionary<string, Table> tables, IEnumerable<Operation> branch, long most) => branch
+        .OfType<Operation.Patch>()
+        .GroupBy(static patch => (patch.Table, Convert.ToHexString(patch.Key.Span)))
+        .Select(ofRow => CheckPatches(rows, tables[ofRow.Key.Table].Definition, [.. ofRow], most))
+        .FirstOrDefault(static fault => fault is not null);
 
     /// <inheritdoc cref="Count(TableDefinition, JsonElement)"/>
     public static long Count(TableDefinition definition, ReadOnlyMemory<byte> json)

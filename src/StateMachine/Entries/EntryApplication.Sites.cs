@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Text;
 using RaftCluster.StateMachine.Sites;
 
@@ -22,7 +21,7 @@ internal sealed partial class EntryApplication
 
         _rows.Begin(isLast: false);
         var (before, isWhole) = (position.Revision, false);
-        foreach (var change in SiteChange.ReadAll(Gather(overlay, merge)))
+        foreach (var change in Gather(overlay, merge).SelectMany(SiteChange.ReadAll))
         {
             if (change.Kind == SiteChangeKind.Commit)
             {
@@ -86,23 +85,26 @@ internal sealed partial class EntryApplication
         }
     }
 
-    /// <summary>Puts the staged parts of a long list before its end, and removes them.</summary>
-    private static ReadOnlyMemory<byte> Gather(Overlay overlay, Operation.MergeChanges merge)
+    /// <summary>Yields the whole changes of the staged parts, which it removes, and then of the list's end.</summary>
+    private IEnumerable<ReadOnlyMemory<byte>> Gather(Overlay overlay, Operation.MergeChanges merge)
     {
         if (merge.Staged.IsEmpty)
         {
-            return merge.Changes;
+            yield return merge.Changes;
+            yield break;
         }
 
-        var whole = new ArrayBufferWriter<byte>();
-        foreach (var part in overlay.Walk(SystemTables.Staged, KeyRange.Prefix(merge.Staged)))
+        // The first revision removes the parts, and later ones still need them.
+        var keys = KeyRange.Prefix(merge.Staged);
+        var parts = overlay.Walk(SystemTables.Staged, keys).Select(part => _rows.Hold(part.Value)).ToList();
+        _ = Operation.DeleteRange.Remove(overlay, SystemTables.Staged, keys);
+        var joiner = new ChangeJoiner();
+        foreach (var part in parts)
         {
-            whole.Write(part.Value.Span);
+            yield return joiner.Add(part.Span, isLast: false);
         }
 
-        _ = Operation.DeleteRange.Remove(overlay, SystemTables.Staged, KeyRange.Prefix(merge.Staged));
-        whole.Write(merge.Changes.Span);
-        return whole.WrittenMemory;
+        yield return joiner.Add(merge.Changes.Span, isLast: true);
     }
 
     /// <summary>

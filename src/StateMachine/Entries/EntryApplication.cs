@@ -279,6 +279,7 @@ internal sealed partial class EntryApplication
             }
 
             Write(row, overlay.Revision);
+            Follow(row, overlay.Time);
         }
 
         if (cleared is { } removed)
@@ -322,12 +323,10 @@ internal sealed partial class EntryApplication
             _rows.Remove(revision);
             _changes.Deleted(found, row.Id.Table, row.Id.Key);
         }
-
-        Follow(row);
     }
 
     /// <summary>What is kept in memory beside the rows of system tables.</summary>
-    private void Follow(OverlayRow row)
+    private void Follow(OverlayRow row, long time)
     {
         if (!SystemTables.IsSystem(row.Id.Table))
         {
@@ -356,22 +355,30 @@ internal sealed partial class EntryApplication
                 _shared.Conflicts.Follow(row.Id.Key, (row.Held.Exists ? 1 : 0) - (row.Before.Exists ? 1 : 0));
                 break;
             case SystemTables.Leases when row.Before.Created != row.Held.Created:
-                FollowLease(row);
+                FollowLease(row, time);
                 break;
         }
     }
 
-    private void FollowLease(OverlayRow row)
+    private void FollowLease(OverlayRow row, long time)
     {
         var id = LeaseRecord.IdOf(row.Id.Key);
+        var lease = row.Held.Exists ? LeaseRecord.Read(row.Value.Span) : null;
+        if (lease is { SharedId: not 0 })
+        {
+            var leftMs = (ExpiryLeases.ExpiryOf(id, lease).Deadline - time + 999) / 1000;
+            _leaseEvents.Add(new LeaseEvent(id, row.Held.Created, lease.TtlMs, leftMs));
+            return;
+        }
+
         if (row.Before.Exists)
         {
             _leaseEvents.Add(new LeaseEvent(id, row.Before.Created, TtlMs: 0));
         }
 
-        if (row.Held.Exists)
+        if (lease is not null)
         {
-            _leaseEvents.Add(new LeaseEvent(id, row.Held.Created, LeaseRecord.Read(row.Value.Span).TtlMs));
+            _leaseEvents.Add(new LeaseEvent(id, row.Held.Created, lease.TtlMs));
         }
     }
 }

@@ -34,6 +34,12 @@ public sealed record LeaseRecord(long TtlMs, bool Implicit, long Created, string
     /// <summary>Whether it may have up to <see cref="MaximumRowsOfLarge"/> rows.</summary>
     public bool IsLarge { get; init; }
 
+    /// <summary>
+    /// Names the lease of a put at all sites, each of which has its own id for it. It is 0 until the lease has been
+    /// renewed in the log, unless it came from another site.
+    /// </summary>
+    public long SharedId { get; init; }
+
     /// <summary>How many rows it may have.</summary>
     public int MostRows => IsLarge ? MaximumRowsOfLarge : MaximumRows;
 
@@ -66,7 +72,7 @@ public sealed record LeaseRecord(long TtlMs, bool Implicit, long Created, string
     {
         var (ttl, isImplicit, created, owner) = (0L, false, 0L, (string?)null);
         ImmutableArray<string> on = [];
-        var isLarge = false;
+        var (isLarge, sharedId) = (false, 0L);
         try
         {
             var reader = new Utf8JsonReader(json);
@@ -95,6 +101,9 @@ public sealed record LeaseRecord(long TtlMs, bool Implicit, long Created, string
                     case "large":
                         isLarge = reader.GetBoolean();
                         break;
+                    case "shared":
+                        sharedId = reader.GetInt64();
+                        break;
                     default:
                         throw new InvariantException($"a lease's row has no member {name}");
                 }
@@ -106,7 +115,7 @@ public sealed record LeaseRecord(long TtlMs, bool Implicit, long Created, string
         }
 
         Invariant.Holds(ttl > 0, "a lease's row says how long it lasts");
-        return new LeaseRecord(ttl, isImplicit, created, owner) { On = on, IsLarge = isLarge };
+        return new LeaseRecord(ttl, isImplicit, created, owner) { On = on, IsLarge = isLarge, SharedId = sharedId };
     }
 
     /// <summary>Its row's value.</summary>
@@ -132,6 +141,11 @@ public sealed record LeaseRecord(long TtlMs, bool Implicit, long Created, string
         if (IsLarge)
         {
             json.Member("large", true);
+        }
+
+        if (SharedId != 0)
+        {
+            json.Member("shared", SharedId);
         }
 
         json.End('}');

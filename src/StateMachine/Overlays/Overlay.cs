@@ -130,6 +130,9 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
         row.Held = row.Held with { Version = version };
     }
 
+    /// <summary>Gives another value to a row that was changed in this transaction.</summary>
+    public void SetValue(OverlayRow row, ReadOnlyMemory<byte> value) => row.Value = rows.Hold(value);
+
     public bool Delete(string table, ReadOnlySpan<byte> key)
     {
         // Looked up once: the end of a lease removes many. Rows that are gone are not touched, because the order of the others is in the state hash.

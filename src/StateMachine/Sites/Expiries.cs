@@ -3,44 +3,38 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.StateMachine.Sites;
 
-/// <summary>When the versions of a shared row expire, by their stamps, in microseconds since 1970.</summary>
+/// <summary>When the versions of a shared row expire, by their stamps.</summary>
 /// <remarks>
 /// A version that has expired becomes a delete with the same stamp, and stays listed here. So every site may end it,
 /// and ends no other version by that.
 /// </remarks>
 public sealed class Expiries
 {
-    /// <summary>No deadline is later. A version that ended with a lease of its site is listed with this one.</summary>
-    internal const long Latest = 100_000_000_000_000_000;
+    private readonly ImmutableSortedDictionary<Stamp, Expiry> _all;
 
-    private readonly ImmutableSortedDictionary<Stamp, long> _deadlines;
-
-    private Expiries(ImmutableSortedDictionary<Stamp, long> deadlines) => _deadlines = deadlines;
+    private Expiries(ImmutableSortedDictionary<Stamp, Expiry> all) => _all = all;
 
     /// <summary>No version expires.</summary>
-    public static Expiries None { get; } = new(ImmutableSortedDictionary<Stamp, long>.Empty);
+    public static Expiries None { get; } = new(ImmutableSortedDictionary<Stamp, Expiry>.Empty);
 
     /// <summary>Whether no version expires.</summary>
-    public bool IsEmpty => _deadlines.IsEmpty;
+    public bool IsEmpty => _all.IsEmpty;
 
-    /// <summary>When a version expires; 0 for never.</summary>
-    public long Of(in Stamp stamp) => _deadlines.GetValueOrDefault(stamp);
+    /// <summary>When a version expires.</summary>
+    public Expiry Of(in Stamp stamp) => _all.GetValueOrDefault(stamp);
 
-    /// <summary>
-    /// When the row that readers see expires; 0 for never. A merged row lasts as long as one of its writes.
-    /// </summary>
-    public long OfRow(RowVersions row) => row switch
+    /// <summary>When the row that readers see expires. A merged row lasts as long as one of its writes.</summary>
+    public Expiry OfRow(RowVersions row) => row switch
     {
-        _ when IsEmpty => 0,
-        { Merged: { IsThere: true } merged } =>
-            merged.Writes.Any(write => Of(write) == 0) ? 0 : merged.Writes.Max(write => Of(write)),
+        _ when IsEmpty => default,
+        { Merged: { IsThere: true } merged } => OfLongest(merged.Writes),
         { Newest: { IsDelete: false } newest } => Of(newest.Stamp),
-        _ => 0,
+        _ => default,
     };
 
-    /// <summary>When the write that resolves a row expires; 0 for never.</summary>
+    /// <summary>When the write that resolves a row expires.</summary>
     /// <remarks>It lasts as long as the version whose value it takes, or else as the longest one.</remarks>
-    public long OfResolution(RowVersions row, ReadOnlyMemory<byte> value)
+    public Expiry OfResolution(RowVersions row, ReadOnlyMemory<byte> value)
     {
         if (row.Merged is not null)
         {
@@ -49,25 +43,28 @@ public sealed class Expiries
 
         var live = row.Versions.Where(static version => !version.IsDelete).ToList();
         var taken = live.FindAll(version => version.Content.Span.SequenceEqual(value.Span));
-        var deadlines = (taken.Count > 0 ? taken : live).ConvertAll(version => Of(version.Stamp));
-        return deadlines.Contains(0) ? 0 : deadlines.DefaultIfEmpty().Max();
+        return OfLongest((taken.Count > 0 ? taken : live).Select(static version => version.Stamp));
     }
 
     /// <summary>Whether a version is what an expiry left, and no delete of a client.</summary>
-    public bool HasEnded(RowVersion version) => version.IsDelete && Of(version.Stamp) != 0;
+    public bool HasEnded(RowVersion version) => version.IsDelete && !Of(version.Stamp).IsNever;
 
     /// <summary>Whether one version stays at least as long as another.</summary>
-    public bool Outlasts(in Stamp one, in Stamp other) => Of(one) == 0 || (Of(other) != 0 && Of(one) >= Of(other));
+    public bool Outlasts(in Stamp one, in Stamp other) =>
+        Of(one).IsNever || (!Of(other).IsNever && Of(one).Deadline >= Of(other).Deadline);
 
-    /// <summary>The same, with a version's deadline. A deadline only moves later, and 0 changes nothing.</summary>
-    public Expiries With(in Stamp stamp, long deadline) =>
-        deadline > Of(stamp) ? new Expiries(_deadlines.SetItem(stamp, Math.Min(deadline, Latest))) : this;
+    /// <summary>The same, with a version's expiry. A deadline only moves later, and never changes nothing.</summary>
+    public Expiries With(in Stamp stamp, Expiry expiry) =>
+        Expiry.Later(Of(stamp), expiry) == Of(stamp) ? this : new Expiries(_all.SetItem(stamp, expiry));
 
     /// <summary>All that one of the two has.</summary>
     public Expiries With(Expiries other) =>
-        other.IsEmpty ? this : other._deadlines.Aggregate(this, static (all, one) => all.With(one.Key, one.Value));
+        other.IsEmpty ? this : other._all.Aggregate(this, static (all, one) => all.With(one.Key, one.Value));
 
     /// <summary>Those of the versions that a row has.</summary>
+    /// <remarks>
+    /// A patch stays on the lease of the version that it replaces, so a concurrent keep-alive of that version counts.
+    /// </remarks>
     public Expiries For(RowVersions row)
     {
         if (IsEmpty)
@@ -75,23 +72,30 @@ public sealed class Expiries
             return this;
         }
 
-        var stamps = row.Merged is { IsThere: true } merged
-            ? merged.Writes
-            : row.Versions.Select(static one => one.Stamp);
-        return stamps.Aggregate(None, (all, stamp) => all.With(stamp, Of(stamp)));
+        if (row.Merged is { IsThere: true } merged)
+        {
+            return merged.Writes.Aggregate(None, (all, stamp) => all.With(stamp, Of(stamp)));
+        }
+
+        return row.Versions.Aggregate(
+            None, (all, one) => all.With(one.Stamp, one.IsDelete ? Of(one.Stamp) : LatestOfLease(Of(one.Stamp))));
     }
 
     /// <summary>Whether both have the same deadlines.</summary>
-    public bool IsSame(Expiries other) => ReferenceEquals(this, other) || _deadlines.SequenceEqual(other._deadlines);
+    public bool IsSame(Expiries other) => ReferenceEquals(this, other) || _all.SequenceEqual(other._all);
 
     internal static Expiries Read(scoped ref SpanReader reader)
     {
         var all = None;
         for (int left = reader.U16("expiry count"); left > 0; left--)
         {
-            var (stamp, deadline) = (Stamp.At(reader.I64("time"), (ulong)reader.I64("origin")), reader.I64("deadline"));
-            reader.Require(deadline is > 0 and <= Latest, "a deadline is no time");
-            all = all.With(stamp, deadline);
+            var stamp = Stamp.At(reader.I64("time"), (ulong)reader.I64("origin"));
+            var expiry = new Expiry(reader.I64("deadline"), reader.I64("time to live"), reader.I64("lease"));
+            reader.Require(expiry.Deadline is > 0 and <= Expiry.Latest, "a deadline is no time");
+            reader.Require(
+                expiry.TtlMs > 0 && expiry.TtlMs <= expiry.Deadline / 1000 && expiry.SharedId > 0,
+                "a deadline has no lease");
+            all = all.With(stamp, expiry);
         }
 
         return all;
@@ -99,12 +103,19 @@ public sealed class Expiries
 
     internal void Write(ByteWriter writer)
     {
-        writer.U16(_deadlines.Count, "a row has no more versions than its limit");
-        foreach (var (stamp, deadline) in _deadlines)
+        writer.U16(_all.Count, "a row has no more versions than its limit");
+        foreach (var (stamp, expiry) in _all)
         {
-            writer.I64(stamp.Time);
-            writer.I64((long)stamp.Origin);
-            writer.I64(deadline);
+            writer.WriteNumbers(stamp.Time, (long)stamp.Origin, expiry.Deadline, expiry.TtlMs, expiry.SharedId);
         }
     }
+
+    private Expiry OfLongest(IEnumerable<Stamp> stamps)
+    {
+        var expiries = stamps.Select(stamp => Of(stamp)).ToList();
+        return expiries.Exists(static one => one.IsNever) ? default : expiries.Aggregate(default(Expiry), Expiry.Later);
+    }
+
+    private Expiry LatestOfLease(Expiry expiry) =>
+        _all.Values.Where(one => one.SharedId == expiry.SharedId).Aggregate(expiry, Expiry.Later);
 }

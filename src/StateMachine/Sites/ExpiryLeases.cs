@@ -1,3 +1,5 @@
+using System.Buffers.Binary;
+using System.IO.Hashing;
 using RaftCluster.StateMachine.Leases;
 
 namespace RaftCluster.StateMachine.Sites;
@@ -8,15 +10,28 @@ namespace RaftCluster.StateMachine.Sites;
 public static class ExpiryLeases
 {
     /// <summary>
-    /// When the rows on a lease expire at all sites; 0 for a lease that a client made, which stays with its site.
+    /// The lowest id of a lease from another site. No revision is as high, and JavaScript still counts exactly there.
     /// </summary>
-    public static long DeadlineOf(LeaseRecord lease) => lease.Implicit ? lease.Created + (1000 * lease.TtlMs) : 0;
+    private const long FirstId = 1L << 52;
+
+    /// <summary>
+    /// When the rows on a lease expire at all sites; never for a lease that a client made, which stays with its site.
+    /// </summary>
+    public static Expiry ExpiryOf(long id, LeaseRecord lease) => lease.Implicit
+        ? new Expiry(Math.Min(lease.Created + (1000 * lease.TtlMs), Expiry.Latest), lease.TtlMs, SharedIdOf(id, lease))
+        : default;
+
+    /// <summary>The expiry that a row on a lease takes to the other sites.</summary>
+    /// <remarks>
+    /// A lease without shared rows is kept alive outside the log. If it is there after its first deadline, its end is
+    /// unknown, and the other sites must wait until they hear of it.
+    /// </remarks>
+    public static Expiry ExpiryOf(long id, LeaseRecord lease, long now) =>
+        ExpiryOf(id, lease) is var expiry && (lease.SharedId != 0 || expiry.Deadline > now) ? expiry : default;
 
     /// <summary>The same for a lease by its id, which is 0 for none.</summary>
-    internal static long DeadlineOf(Overlay rows, long lease) =>
-        lease > 0 && rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(lease)) is { } row
-            ? DeadlineOf(LeaseRecord.Read(row.Value.Span))
-            : 0;
+    internal static Expiry ExpiryOf(Overlay rows, long id) =>
+        Find(rows, id) is { } lease ? ExpiryOf(id, lease, rows.Time) : default;
 
     /// <summary>
     /// The leases of a view whose deadlines travel with shared rows. Their keep-alives are in the log, so a new leader
@@ -37,7 +52,7 @@ public static class ExpiryLeases
 
         foreach (var (id, created, lease) in shared.Any ? LeaseRecord.All(view) : [])
         {
-            var deadline = DeadlineOf(lease);
+            var deadline = ExpiryOf(id, lease).Deadline;
             if (deadline != 0 && view.RowsOfLease(id).Any(row => Carries(view, shared, row, deadline)))
             {
                 yield return (id, created, deadline);
@@ -45,40 +60,86 @@ public static class ExpiryLeases
         }
     }
 
-    /// <summary>Finds or makes a lease that ends at a deadline.</summary>
+    /// <summary>Finds or makes this site's lease for an expiry, and lets it last until the deadline.</summary>
     /// <param name="rows">The rows.</param>
-    /// <param name="deadline">The deadline; 0 for none.</param>
+    /// <param name="expiry">The expiry.</param>
     /// <param name="present">The lease that the row is on; 0 for none.</param>
-    /// <returns>Its id; 0 for no deadline.</returns>
-    internal static long At(Overlay rows, long deadline, long present)
+    /// <returns>Its id; 0 for never.</returns>
+    internal static long At(Overlay rows, Expiry expiry, long present)
     {
-        if (deadline == 0 || DeadlineOf(rows, present) == deadline)
+        if (expiry.IsNever)
         {
-            return deadline == 0 ? 0 : present;
+            return 0;
         }
 
-        // The deadline is the id, so the rows of one transaction find each other's lease.
-        for (var id = deadline; ; id++)
+        if (TryRenew(rows, present, expiry))
+        {
+            return present;
+        }
+
+        for (var id = FirstId + (expiry.SharedId % (FirstId / 2)); ; id++)
         {
             if (!rows.Look(SystemTables.Leases, LeaseRecord.KeyOf(id)).Exists)
             {
-                var ttlMs = Math.Max(1, (deadline - rows.Time + 999) / 1000);
-                LeaseRules.Make(rows, id, new LeaseRecord(ttlMs, Implicit: true, deadline - (1000 * ttlMs)));
+                Make(rows, id, expiry);
                 return id;
             }
 
-            if (DeadlineOf(rows, id) == deadline && rows.Lists.CountOf(id) < LeaseRecord.MaximumRows)
+            if (rows.Lists.CountOf(id) < LeaseRecord.MaximumRows && TryRenew(rows, id, expiry))
             {
                 return id;
             }
         }
     }
 
+    /// <summary>Lets a lease last until a deadline at least. It keeps its id and its rows.</summary>
+    /// <returns>False when the expiry is that of another lease.</returns>
+    internal static bool TryRenew(Overlay rows, long id, Expiry expiry)
+    {
+        var known = Find(rows, id) is { } lease ? ExpiryOf(id, lease) : default;
+        if (known.SharedId != expiry.SharedId)
+        {
+            return false;
+        }
+
+        if (known.Deadline < expiry.Deadline)
+        {
+            // The row is made anew, so an end that the leader has proposed for the old deadline misses it.
+            rows.Delete(SystemTables.Leases, LeaseRecord.KeyOf(id));
+            Make(rows, id, expiry);
+        }
+
+        return true;
+    }
+
+    /// <summary>Reads a lease; null when there is none.</summary>
+    internal static LeaseRecord? Find(Overlay rows, long id) =>
+        id > 0 && rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(id)) is { } row
+            ? LeaseRecord.Read(row.Value.Span)
+            : null;
+
     /// <summary>Whether a row went with its lease, which no writer is asked about.</summary>
     internal static bool HasTaken(Overlay rows, OverlayRow row) =>
         !row.Held.Exists && row.Before.Lease > 0
         && (row.Before.Lease == rows.TrimmedLease
             || !rows.Look(SystemTables.Leases, LeaseRecord.KeyOf(row.Before.Lease)).Exists);
+
+    private static void Make(Overlay rows, long id, Expiry expiry) => LeaseRules.Make(
+        rows, id, new LeaseRecord(expiry.TtlMs, Implicit: true, expiry.Renewed) { SharedId = expiry.SharedId });
+
+    /// <summary>Puts in one entry have the same time, so a deadline does not tell their leases apart.</summary>
+    private static long SharedIdOf(long id, LeaseRecord lease)
+    {
+        if (lease.SharedId != 0)
+        {
+            return lease.SharedId;
+        }
+
+        Span<byte> bytes = stackalloc byte[2 * sizeof(long)];
+        BinaryPrimitives.WriteInt64LittleEndian(bytes, id);
+        BinaryPrimitives.WriteInt64LittleEndian(bytes[sizeof(long)..], lease.Created);
+        return Math.Max(2, (long)(XxHash3.HashToUInt64(bytes, seed: lease.TtlMs) >> 1));
+    }
 
     /// <summary>A row that is older than the sharing may have been kept alive outside the log.</summary>
     private static bool Carries(IRowReader view, SharedTables shared, RowName row, long deadline)
@@ -92,6 +153,6 @@ public static class ExpiryLeases
         var place = SharedRows.KeyOf(row.Table, row.Key.Span);
         return view.Get(SystemTables.Versions, place, view.Position.Revision) is { } stored
             && SharedRecord.Read(stored.Value) is var record
-            && record.Expiries.OfRow(record.Versions) == deadline;
+            && record.Expiries.OfRow(record.Versions).Deadline == deadline;
     }
 }

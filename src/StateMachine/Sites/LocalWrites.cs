@@ -91,8 +91,8 @@ internal static class LocalWrites
             var (table, row, place, held) = written[at];
             var before = held ?? VersionsBefore(rows, table, row, rows.Find(SystemTables.Versions, place));
             var versions = Write(rows, shared, table, row, before, Stamp.At(time, shared.Origin));
-            var deadline = shared.HasSecondRules ? ExpiryLeases.DeadlineOf(rows, row.Held.Lease) : 0;
-            var expiries = Expiries.None.With(MergedWrites.StampOf(versions), deadline);
+            var expiry = shared.HasSecondRules ? ExpiryLeases.ExpiryOf(rows, row.Held.Lease) : default;
+            var expiries = Expiries.None.With(MergedWrites.StampOf(versions), expiry);
             SharedRows.Store(rows, place, new SharedRecord(row.Id.Key, versions) { Expiries = expiries }, before);
         }
     }
@@ -124,7 +124,7 @@ internal static class LocalWrites
         var merged = MergedWrites.Write(
             rows, shared, table, before, stamp, row.Held.Exists ? row.Value : (ReadOnlyMemory<byte>?)null);
         // All sites have the row with the same bytes.
-        row.Value = merged.Newest!.Content;
+        rows.SetValue(row, merged.Newest!.Content);
         return merged;
     }
 }

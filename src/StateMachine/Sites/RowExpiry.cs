@@ -1,5 +1,4 @@
 using System.Text;
-using RaftCluster.StateMachine.Leases;
 using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.StateMachine.Sites;
@@ -32,14 +31,15 @@ internal static class RowExpiry
     /// <returns>Whether there is such a lease.</returns>
     public static bool Renew(Overlay rows, SharedTables shared, long id)
     {
-        if (rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(id)) is not { } stored
-            || LeaseRecord.Read(stored.Value.Span) is not { Implicit: true } lease)
+        if (ExpiryLeases.Find(rows, id) is not { Implicit: true } lease)
         {
             return false;
         }
 
-        lease = lease with { Created = Math.Max(lease.Created, rows.Time) };
-        LeaseRules.Make(rows, id, lease);
+        var expiry = ExpiryLeases.ExpiryOf(id, lease);
+        var renewed = expiry with { Deadline = Math.Min(rows.Time + (1000 * lease.TtlMs), Expiry.Latest) };
+        expiry = Expiry.Later(expiry, renewed);
+        _ = ExpiryLeases.TryRenew(rows, id, expiry);
         foreach (var (name, key) in rows.RowsOfLease(id))
         {
             if (shared.Find(name) is { } table && rows.Find(name, key.Span) is { } row)
@@ -55,10 +55,8 @@ internal static class RowExpiry
                         rows, shared, table, versions, NextStamp(rows, shared, versions), row.Value);
                 }
 
-                var expiries = record.Expiries.With(MergedWrites.StampOf(versions), ExpiryLeases.DeadlineOf(lease)).For(
-                    versions);
-                rows.Put(SystemTables.Versions, place, null,
-                    new SharedRecord(key, versions) { Expiries = expiries }.ToStored());
+                var expiries = record.Expiries.With(MergedWrites.StampOf(versions), expiry).For(versions);
+                SharedRows.Store(rows, place, new SharedRecord(key, versions) { Expiries = expiries }, record.Versions);
             }
         }
 
@@ -87,16 +85,16 @@ internal static class RowExpiry
                     : [new RowVersion(versions.Newest!.Stamp, IsDelete: true, default)]);
         }
 
-        if (before.Versions.Versions.Length == 1 && expiries.Of(versions.Newest!.Stamp) == 0)
+        if (before.Versions.Versions.Length == 1 && expiries.Of(versions.Newest!.Stamp).IsNever)
         {
-            expiries = expiries.With(versions.Newest.Stamp, Expiries.Latest);
+            expiries = expiries.With(versions.Newest.Stamp, Expiry.Final);
         }
 
         SharedRows.Store(
             rows, place, new SharedRecord(key, versions) { Expiries = expiries.For(versions) }, before.Versions);
         if (versions.Newest is { IsDelete: false } next)
         {
-            rows.Put(table.Name, key, SystemTables.ContentType, next.Content,
+            rows.Put(table.Name, key, SystemTables.ContentType, next.Content.ToArray(),
                 ExpiryLeases.At(rows, expiries.OfRow(versions), 0));
         }
     }
@@ -111,7 +109,7 @@ internal static class RowExpiry
         }
 
         var before = SharedRecord.Read(stored.Value);
-        var due = before.FirstDeadlineBeside();
+        var due = before.FirstExpiryBeside();
         var left = RowVersions.Of(
             before.Versions.Seen,
             before.Versions.Versions.Where((one, at) => at == 0 || before.Expiries.Of(one.Stamp) != due));

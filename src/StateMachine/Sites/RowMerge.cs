@@ -89,15 +89,16 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         }
 
         // A lease that a client made stays with the version that was put on it.
-        var (deadline, present) = (expiries.OfRow(both), row?.Lease ?? 0);
-        var keepsLease = deadline == 0 && newest.Stamp == mine.Newest?.Stamp && known.OfRow(mine) == 0
+        var (expiry, present) = (expiries.OfRow(both), row?.Lease ?? 0);
+        var keepsLease = expiry.IsNever && newest.Stamp == mine.Newest?.Stamp && known.OfRow(mine).IsNever
             // The end of the lease would remove what another site has merged in.
             && !(shared.HasSecondRules && both.Merged is { IsThere: true, Writes: [_, _, ..] });
-        var lease = keepsLease ? present : ExpiryLeases.At(rows, deadline, present);
+        var lease = keepsLease ? present : ExpiryLeases.At(rows, expiry, present);
         if (lease != present || !both.Versions.SequenceEqual(mine.Versions))
         {
             // A version that only stands beside the row gives it a new revision, too: If-Match must notice it.
-            rows.Put(table.Name, key.Span, SystemTables.ContentType, newest.Content, lease);
+            // A slice would keep all other versions in memory until the transaction ends.
+            rows.Put(table.Name, key.Span, SystemTables.ContentType, newest.Content.ToArray(), lease);
         }
 
         return true;
@@ -126,13 +127,12 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
     private Expiries ExpiriesOf(SharedRecord stored, long lease)
     {
         if (!shared.HasSecondRules || stored.Versions.Newest is not { } newest
-            || stored.Expiries.OfRow(stored.Versions) != 0)
+            || !stored.Expiries.OfRow(stored.Versions).IsNever)
         {
             return stored.Expiries;
         }
 
-        var deadline = ExpiryLeases.DeadlineOf(rows, lease);
-        return deadline > rows.Time ? stored.Expiries.With(newest.Stamp, deadline) : stored.Expiries;
+        return stored.Expiries.With(newest.Stamp, ExpiryLeases.ExpiryOf(rows, lease));
     }
 
     /// <summary>A restored site may still have a row whose tombstone all sites have forgotten. The row gets a new one, which tells that site.</summary>
@@ -188,7 +188,7 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
 
     private List<(Stamp Lost, Stamp Winner)> LostBy(MergedRow one, MergedRow other, Expiries expiries)
     {
-        if (!one.IsThere && expiries.Of(one.Last) != 0)
+        if (!one.IsThere && !expiries.Of(one.Last).IsNever)
         {
             // An expiry that a write has beaten is nobody's loss.
             return [];

@@ -10,7 +10,7 @@ namespace RaftCluster.StateMachine.Sites;
 /// <code>
 /// record   = format:u8 (1; 2 with a sender; 3 with expiries too; 4 with all three), [sender:u64], [expiries],
 ///            [agreed], key length:u16, key, versions (to the end, see <see cref="CopyRecord"/>)
-/// expiries = count:u16, (time:i64, origin:u64, deadline:i64) × count
+/// expiries = count:u16, (time:i64, origin:u64, deadline:i64, ttl:i64, shared id:i64) × count
 /// agreed   = count:u16, (time:i64, origin:u64) × count
 /// </code>
 /// As it is kept, the newest version has no content: that is the row itself.
@@ -132,17 +132,17 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
         ? this with { Versions = Versions.WithContent(content) }
         : this;
 
-    /// <summary>When the first of the versions beside the row expires; 0 for never.</summary>
-    internal long FirstDeadlineBeside() => Expiries.IsEmpty
-        ? 0
-        : Versions.Versions.Skip(1).Select(one => Expiries.Of(one.Stamp)).Where(
-            static time => time != 0).DefaultIfEmpty().Min();
+    /// <summary>When the first of the versions beside the row expires.</summary>
+    internal Expiry FirstExpiryBeside() => Expiries.IsEmpty
+        ? default
+        : Versions.Versions.Skip(1).Select(one => Expiries.Of(one.Stamp)).Where(static one => !one.IsNever)
+            .DefaultIfEmpty().MinBy(static one => one.Deadline);
 
     /// <summary>A version that expired here is there again if another site has kept it alive meanwhile.</summary>
     private RowVersions RenewedBy(SharedRecord other) =>
         Versions is { Merged: null, Versions: [var ended] }
         && Expiries.HasEnded(ended)
-        && other.Expiries.Of(ended.Stamp) > Expiries.Of(ended.Stamp)
+        && other.Expiries.Of(ended.Stamp).Deadline > Expiries.Of(ended.Stamp).Deadline
         && other.Versions.Versions.FirstOrDefault(one => one.Stamp == ended.Stamp) is { } alive
             ? RowVersions.Of(Versions.Seen, [alive])
             : Versions;

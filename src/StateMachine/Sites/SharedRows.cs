@@ -91,7 +91,7 @@ public static class SharedRows
         if (record.Versions.Versions.Length > 1)
         {
             var lease = ExpiryLeases.At(
-                rows, record.FirstDeadlineBeside(), rows.Look(SystemTables.Conflicts, place).Lease);
+                rows, record.FirstExpiryBeside(), rows.Look(SystemTables.Conflicts, place).Lease);
             rows.Put(SystemTables.Conflicts, place, SystemTables.ContentType, ConflictRecord.Open(record.Key), lease);
         }
         else if (before.Versions.Length > 1)

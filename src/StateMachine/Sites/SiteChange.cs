@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Buffers.Binary;
 using System.Text;
 
 namespace RaftCluster.StateMachine.Sites;
@@ -79,6 +80,24 @@ public readonly record struct SiteChange(SiteChangeKind Kind, string Table, Read
         {
             yield return Read(ref list, ref table);
         }
+    }
+
+    /// <summary>The length of the whole changes with which a part of a list begins.</summary>
+    internal static int LengthOfWhole(ReadOnlySpan<byte> part)
+    {
+        var rest = part;
+        while (rest is [_, var table, ..] && rest.Length >= 2 + table + 4)
+        {
+            var length = 2L + table + 4 + BinaryPrimitives.ReadUInt32LittleEndian(rest[(2 + table)..]);
+            if (length > rest.Length)
+            {
+                break;
+            }
+
+            rest = rest[(int)length..];
+        }
+
+        return part.Length - rest.Length;
     }
 
     private static SiteChange Read(ref ReadOnlyMemory<byte> list, ref string table)

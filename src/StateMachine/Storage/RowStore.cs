@@ -353,9 +353,13 @@ public sealed partial class RowStore : IStateMachine
             return;
         }
 
-        foreach (var (id, created, ttlMs) in events)
+        foreach (var (id, created, ttlMs, leftMs) in events)
         {
-            if (ttlMs > 0)
+            if (leftMs is { } left)
+            {
+                listener.Renewed(id, created, ttlMs, left);
+            }
+            else if (ttlMs > 0)
             {
                 listener.Granted(id, created, ttlMs);
             }

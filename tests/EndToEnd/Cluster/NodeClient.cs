@@ -50,7 +50,9 @@ internal sealed class NodeClient : IDisposable
         if (body is not null)
         {
             request.Content = new StringContent(body);
-            if (target is "/v1/txn" or "/v1/compact" or "/v1/batch" || target.StartsWith("/v1/tables/", StringComparison.Ordinal))
+            if (target is "/v1/txn" or "/v1/compact" or "/v1/batch"
+                || target.StartsWith("/v1/tables/", StringComparison.Ordinal)
+                || target.StartsWith("/v1/sites/", StringComparison.Ordinal))
             {
                 request.Content.Headers.ContentType = new("application/json");
             }

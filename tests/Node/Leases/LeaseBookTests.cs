@@ -21,6 +21,20 @@ public sealed class LeaseBookTests
     private static readonly Gen<(Act Act, int Id, int Ticks)> Steps = Gen.Select(Gen.Enum<Act>(), Gen.Int[1, 12], Gen.Int[1, 20]);
 
     [Fact]
+    public void Renewal_by_another_site_takes_back_a_proposed_end()
+    {
+        var (book, second) = (new LeaseBook(), TimeSpan.FromSeconds(1));
+        book.Renew(1, 1, 10 * second, ends: 3 * second);
+        var due = Assert.Single(book.TakeDue(3 * second, 10));
+
+        book.Renew(1, 2, 10 * second, ends: 12 * second);
+
+        Assert.False(book.Remove(due.Id, due.Created));
+        Assert.Empty(book.TakeDue(11 * second, 10));
+        Assert.Equal([new DueLease(1, 2)], book.TakeDue(12 * second, 10));
+    }
+
+    [Fact]
     public void Shortening_spares_a_lease_that_was_kept_alive_meanwhile()
     {
         var (book, second) = (new LeaseBook(), TimeSpan.FromSeconds(1));

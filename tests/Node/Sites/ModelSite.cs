@@ -1,6 +1,7 @@
 using RaftCluster.Node.Sites;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Leases;
 using RaftCluster.StateMachine.Sites;
 using RaftCluster.StateMachine.Storage;
 using RaftCluster.StateMachine.Versions;
@@ -163,17 +164,31 @@ internal sealed class ModelSite : IDisposable
         _dropped = 0;
     }
 
-    public void Dispose()
+    /// <summary>A row's value, lease and expiry; null when it is not there.</summary>
+    public (string Value, long Lease, Expiry Expiry)? Leased(string key)
     {
-        _store.Abandon();
-        _folder.Dispose();
+        using var rows = _store.Read();
+        if (rows.Get(Shared, Bytes(key), Revision) is not { } row)
+        {
+            return null;
+        }
+
+        var lease = rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(row.Lease), Revision)!;
+        var expiry = ExpiryLeases.ExpiryOf(row.Lease, LeaseRecord.Read(lease.Value.Span));
+        return (System.Text.Encoding.UTF8.GetString(row.Value.Span), row.Lease, expiry);
     }
 
-    private void Do(Operation operation)
+    public void Do(Operation operation)
     {
         var transaction = EntryCodec.EncodeTransactionOf(EntryFormats.OfSharedExpiry, Transaction.Of(operation));
         _log.Add(EntryOf(_clock(), transaction));
         Assert.IsType<Outcome.Transacted>(Assert.Single(_store.Apply(_store.Applied.Index + 1, 1, _log[^1])));
+    }
+
+    public void Dispose()
+    {
+        _store.Abandon();
+        _folder.Dispose();
     }
 
     private sealed record Link(

@@ -245,22 +245,6 @@ public sealed class SharedExpiryTests
     }
 
     [Fact]
-    public async Task Keep_alive_counts_all_shared_rows_of_its_lease()
-    {
-        await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us");
-        await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
-        var puts = "abc".Select(key => $$"""{"op":"put","table":"t","key":"{{key}}","value":{"n":1},"ttl":"1h"}""");
-        var written = await eu.SendAsync("POST", "/v1/txn", $$"""{"then":[{{string.Join(',', puts)}}]}""");
-        Assert.Equal(200, written.Status);
-        using var rows = eu.Store.Read();
-        var row = rows.Get("t", "a"u8, rows.Position.Revision)!;
-
-        Assert.False(SharedLeases.IsTooLarge(eu.Store, eu.Services.Definitions, row.Lease, 3 * row.Value.Length));
-        Assert.True(SharedLeases.IsTooLarge(eu.Store, eu.Services.Definitions, row.Lease, 2 * row.Value.Length));
-    }
-
-    [Fact]
     public async Task Former_home_does_not_end_the_row_that_the_new_one_wrote()
     {
         await using var eu = await StartAsync("eu");
@@ -360,6 +344,6 @@ public sealed class SharedExpiryTests
     private static long DeadlineOf(TestNode site, string key) =>
         site.RowsOf(SystemTables.Leases).Find(
             lease => LeaseRecord.IdOf(lease.Key.Span) == Find(site, key)?.Lease) is { } found
-            ? ExpiryLeases.DeadlineOf(LeaseRecord.Read(found.Value.Span))
+            ? ExpiryLeases.ExpiryOf(0, LeaseRecord.Read(found.Value.Span)).Deadline
             : 0;
 }

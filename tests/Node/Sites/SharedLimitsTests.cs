@@ -37,10 +37,9 @@ public sealed class SharedLimitsTests
     }
 
     [Theory]
-    [InlineData("a", "b", 1000, false)]
-    [InlineData("a", "a", 1000, true)] // Together they give one row too many members.
-    [InlineData("a", "b", 100, true)] // The two rows are too long together.
-    public void Patches_of_a_transaction_count_together(string first, string second, long mostBytes, bool isRefused)
+    [InlineData("a", "b", false)]
+    [InlineData("a", "a", true)] // Together they give one row too many members.
+    public void Patches_of_a_transaction_count_together(string first, string second, bool isRefused)
     {
         using var folder = new TemporaryFolder();
         using var store = RowStore.Open(folder.Path, new RowStoreOptions { BlockCacheBytes = 1 << 20 });
@@ -54,7 +53,7 @@ public sealed class SharedLimitsTests
         ];
         var tables = new Dictionary<string, Table> { ["t"] = new("t", Definition(), 1, 1, 1) };
 
-        Assert.Equal(isRefused, SharedLimits.CheckBranch(rows, tables, branch, Most, mostBytes) is not null);
+        Assert.Equal(isRefused, SharedLimits.CheckBranch(rows, tables, branch, Most) is not null);
     }
 
     private static TableDefinition Definition()

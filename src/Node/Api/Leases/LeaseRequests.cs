@@ -1,6 +1,5 @@
 using RaftCluster.Node.Leases;
 using RaftCluster.Node.Sites;
-using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Leases;
 
@@ -27,11 +26,6 @@ internal static class LeaseRequests
     /// <summary>Renews a lease on the leader, and moves the deadline of its shared rows at all sites.</summary>
     public static async ValueTask<LeaseAnswer> RenewAsync(NodeServices node, long id, CancellationToken cancellation)
     {
-        if (node.Sites is not null && SharedLeases.IsTooLarge(node.Store, node.Definitions, id, SharedLimits.MostBytes))
-        {
-            return new LeaseAnswer.TooLarge();
-        }
-
         var answer = await node.Leases.KeepAliveAsync(id, cancellation);
         if (answer is LeaseAnswer.Alive && node.Sites is { } sites && !await sites.WaitForNameAsync(cancellation))
         {
@@ -55,10 +49,6 @@ internal static class LeaseRequests
         {
             LeaseAnswer.NotLeader => null,
             LeaseAnswer.Alive alive => new Result.LeaseKept(id, alive.Term, alive.Remaining),
-            LeaseAnswer.TooLarge => new Result.Refused(new Problem(
-                ProblemCode.TooLarge,
-                $"the shared rows of lease {id} have more than {SharedLimits.MostBytes} bytes together, so it was not "
-                + "renewed: put each with a ttl of its own")),
             LeaseAnswer.Ending => new Result.Refused(LeaseChecks.Absent(id, "its time was over, and its end is under way")),
             _ => new Result.Refused(LeaseChecks.Absent(id)),
         };

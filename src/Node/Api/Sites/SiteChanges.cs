@@ -36,13 +36,15 @@ internal sealed class SiteChanges(
     {
         using var deadline = request.StartDeadline();
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, request.Aborted, request.Node.Health.Ending);
-        var (isLast, moved, isDefined) = (request.Options.Wait == TimeSpan.Zero, false, false);
+        var (isLast, moved) = (request.Options.Wait == TimeSpan.Zero, false);
         var (first, before) = (from, (HistoryMark?)null);
         while (true)
         {
             // A node that is cut off from its cluster must not say that there is nothing new.
-            SitePage page = null!;
-            if (((isLast ? await ConfirmAsync() : null) ?? Read(changes => (page, isDefined) = (changes.Follow(from), changes.MetDefinition))) is { } problem)
+            (SitePage page, SharedChanges read) = (null!, null!);
+            var problem = (isLast ? await ConfirmAsync() : null)
+                ?? Read(changes => (page, read) = (changes.Follow(from), changes));
+            if (problem is not null)
             {
                 await request.RefuseAsync(problem);
                 return;
@@ -50,9 +52,10 @@ internal sealed class SiteChanges(
 
             moved |= page.Head.Moved;
             before = from == first ? page.Head.Before : before;
-            if (isLast || isDefined || !page.Changes.IsEmpty || page.Head.Next <= page.Head.Revision)
+            if (isLast || read.MetDefinition || !page.Changes.IsEmpty || page.Head.Next <= page.Head.Revision)
             {
-                await AnswerAsync(page with { Head = page.Head with { Moved = moved, Before = before } });
+                page = page with { Head = page.Head with { Moved = moved, Before = before } };
+                await (read.HasRest ? AnswerInPartsAsync(page, read) : AnswerAsync(page));
                 return;
             }
 
@@ -102,12 +105,22 @@ internal sealed class SiteChanges(
         return null;
     }
 
-    private ValueTask AnswerAsync(SitePage page)
+    private ValueTask AnswerInPartsAsync(SitePage page, SharedChanges changes)
+    {
+        // The rest is read into the memory of the first changes.
+        page = page with { Changes = page.Changes.ToArray() };
+        var rest = changes.ReadRest(request.Node.Store);
+        // An older site must learn from the first byte whether it can read all.
+        var isTooNew = Format < PageFormats.Second && rest.Any(_ => changes.NeedsFormat > Format);
+        return isTooNew ? AnswerAsync(page with { Format = changes.NeedsFormat }) : AnswerAsync(page, rest);
+    }
+
+    private ValueTask AnswerAsync(SitePage page, IEnumerable<ReadOnlyMemory<byte>>? rest = null)
     {
         var head = accepted.List is { } known && request.Node.Sites is { } sites
             ? sites.Told.Shorten(name, known, page.Head)
             : page.Head;
         return request.AnswerAsync(
-            new Result.SitePageRead(page with { Head = head, Format = Math.Max(page.Format, Format) }));
+            new Result.SitePageRead(page with { Head = head, Format = Math.Max(page.Format, Format) }, rest));
     }
 }

@@ -10,7 +10,7 @@ internal sealed class SiteRemoval(string name)
     : PlainWrite(EntryCodec.EncodeTransaction(Transaction.Of(
         new Operation.Delete(SystemTables.Sites, Encoding.UTF8.GetBytes(name)),
         new Operation.Delete(SystemTables.Sites, SiteRow.KeyOfCopied(name)),
-        LocalSite.DropStaged(name))))
+        StagedParts.Drop(name))))
 {
     /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch

@@ -84,9 +84,8 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
         var fault = input.Bind(tables, new Moment(request.Node.Consensus.Clock.GetUtcNow()), out transaction);
         if (tables.Values.Any(static table => !table.Definition.Sites.IsEmpty))
         {
-            var (items, bytes) = (SharedLimits.MostItems, SharedLimits.MostBytes);
-            fault ??= SharedLimits.CheckBranch(rows, tables, transaction.Then, items, bytes)
-                ?? SharedLimits.CheckBranch(rows, tables, transaction.Else, items, bytes);
+            fault ??= SharedLimits.CheckBranch(rows, tables, transaction.Then, SharedLimits.MostItems)
+                ?? SharedLimits.CheckBranch(rows, tables, transaction.Else, SharedLimits.MostItems);
         }
 
         return fault is null ? null : Refusals.OfInput(fault);

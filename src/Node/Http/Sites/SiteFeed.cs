@@ -51,6 +51,35 @@ internal static class SiteFeed
         call.SetHeaders(StatusCodes.Status200OK, read.Page.Head.Revision);
         call.Response.ContentType = SitePage.ContentType;
         call.Response.Headers.CacheControl = "no-store";
-        return call.EndAsync(read.Page.ToArray());
+        var first = read.Page.ToArray();
+        return read.Rest is null || call.IsHead ? call.EndAsync(first) : SendInPartsAsync(call, first, read.Rest);
+    }
+
+    private static async ValueTask SendInPartsAsync(Call call, byte[] first, IEnumerable<ReadOnlyMemory<byte>> rest)
+    {
+        if (call.RefuseLongAnswer(first.Length) is { } refusal)
+        {
+            await call.RefuseAsync(refusal);
+            return;
+        }
+
+        try
+        {
+            if (HttpProtocol.IsHttp10(call.Request.Protocol))
+            {
+                // Some proxies ask so. Without chunks, only the length shows that a page broke off.
+                call.Response.ContentLength = first.Length + rest.Sum(static part => (long)part.Length);
+            }
+
+            foreach (var part in rest.Prepend(first))
+            {
+                call.TakeRoomForAnswer(part.Length);
+                await call.Response.Body.WriteAsync(part, call.Aborted);
+            }
+        }
+        catch (Exception broken) when (broken is IOException or OperationCanceledException)
+        {
+            call.Abort();
+        }
     }
 }

@@ -1,0 +1,60 @@
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine.Sites;
+
+namespace RaftCluster.Node.Sites;
+
+/// <summary>Checks the transactions of another site's page as they come, and gathers what this site lacks.</summary>
+/// <param name="local">This cluster.</param>
+/// <param name="own">This site.</param>
+/// <param name="followed">The tables that the link follows.</param>
+internal sealed class HeardPage(LocalSite local, OwnSite own, List<LinkedTable> followed)
+{
+    /// <summary>The transactions of a page are applied in entries of about this size.</summary>
+    private const int MostBytes = 8 << 20;
+
+    private readonly Dictionary<string, Table> _written = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, Table> _tables =
+        followed.ToDictionary(static table => table.Here.Name, static table => table.Here, StringComparer.Ordinal);
+
+    /// <summary>The changes to apply.</summary>
+    public ChangeParts Parts { get; } = new(MostBytes);
+
+    /// <summary>The tables that they change.</summary>
+    public IReadOnlyCollection<Table> Written => _written.Values;
+
+    /// <summary>How many transactions have come.</summary>
+    public int Transactions { get; private set; }
+
+    /// <summary>Whether a write that was sent to its home may wait until the position has passed the page.</summary>
+    public bool IsAwaited { get; private set; }
+
+    /// <summary>Whether the changes of a table are taken.</summary>
+    public bool Follows(string table) => _tables.ContainsKey(table);
+
+    /// <summary>Takes the next changes.</summary>
+    public void Add(ReadOnlyMemory<byte> changes)
+    {
+        var now = local.Now;
+        using var rows = local.Store.Read();
+        foreach (var change in SiteChange.ReadAll(changes))
+        {
+            if (change.Kind == SiteChangeKind.Commit)
+            {
+                Parts.Add(change);
+                Parts.MayCut();
+                Transactions++;
+            }
+            else if (_tables.TryGetValue(change.Table, out var table))
+            {
+                var record = HeardChanges.Check(change, table, now);
+                IsAwaited |= !table.Definition.Homes.IsEmpty;
+                if (table.Definition.Sites.Length == 2 || HeardChanges.IsNew(rows, table, change.Kind, record))
+                {
+                    var isJustLost = change.Kind == SiteChangeKind.Lost && own.Rules is not null;
+                    Parts.Add(rows, isJustLost ? change with { Kind = SiteChangeKind.JustLost } : change, record.Key);
+                    _written[table.Name] = table;
+                }
+            }
+        }
+    }
+}

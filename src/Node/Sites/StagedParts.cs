@@ -1,0 +1,39 @@
+using System.Collections.Immutable;
+using System.Text;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Sites;
+
+/// <summary>
+/// The beginning of a long list of changes, which waits in <see cref="SystemTables.Staged"/> for the list's end.
+/// </summary>
+/// <param name="Count">How many parts it has.</param>
+/// <param name="Bytes">Their length together.</param>
+internal readonly record struct StagedParts(int Count, long Bytes)
+{
+    /// <summary>The most bytes of changes in one entry.</summary>
+    public const int Longest = 4 << 20;
+
+    /// <summary>The prefix of the keys of a site's parts.</summary>
+    public static byte[] PrefixOf(string site) => Encoding.UTF8.GetBytes($"{site}/");
+
+    /// <summary>Removes the parts that a link had staged.</summary>
+    public static Operation Drop(string site) =>
+        new Operation.DeleteRange(SystemTables.Staged, PrefixOf(site), KeyRange.Prefix(PrefixOf(site)).End);
+
+    /// <summary>Whether a link has staged parts.</summary>
+    public static bool AreIn(IRowReader rows, string site) => rows.SizeOf(SystemTables.Staged).Rows > 0
+        && rows.Range(SystemTables.Staged, KeyRange.Prefix(PrefixOf(site)), rows.Position.Revision).Any();
+
+    /// <summary>Stages the next part. It writes the site's row as it is, so parts of two attempts can't mix.</summary>
+    public Transaction ToNext(SiteRow site, ReadOnlyMemory<byte> part)
+    {
+        byte[] key = [.. PrefixOf(site.Name), (byte)(Count >> 7), (byte)(Count & 127)];
+        ImmutableArray<Operation> stage =
+        [
+            new Operation.Put(SystemTables.Staged, key, part, null),
+            new Operation.Rewrite(SystemTables.Sites, Encoding.UTF8.GetBytes(site.Name), null, null),
+        ];
+        return new Transaction([], [site.Unchanged()], Count == 0 ? stage.Insert(0, Drop(site.Name)) : stage, []);
+    }
+}

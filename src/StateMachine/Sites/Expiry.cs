@@ -1,0 +1,26 @@
+namespace RaftCluster.StateMachine.Sites;
+
+/// <summary>The time to live of a shared row's version, as it travels between sites. The default is never.</summary>
+/// <param name="Deadline">When the version ends, in microseconds since 1970.</param>
+/// <param name="TtlMs">The time to live that was written, in milliseconds. A keep-alive at any site grants it.</param>
+/// <param name="SharedId">Names the lease at all sites: see <see cref="Leases.LeaseRecord.SharedId"/>.</param>
+public readonly record struct Expiry(long Deadline, long TtlMs, long SharedId)
+{
+    /// <summary>No deadline is later.</summary>
+    internal const long Latest = 100_000_000_000_000_000;
+
+    /// <summary>The expiry of a version that ended with a lease of its site. No keep-alive brings it back.</summary>
+    internal static Expiry Final { get; } = new(Latest, Latest / 1000, SharedId: 1);
+
+    /// <summary>Whether the version stays.</summary>
+    public bool IsNever => Deadline == 0;
+
+    /// <summary>When the last term began.</summary>
+    internal long Renewed => Deadline - (1000 * TtlMs);
+
+    /// <summary>The one with the later deadline. All sites break a tie alike.</summary>
+    internal static Expiry Later(Expiry one, Expiry other) =>
+        (one.Deadline, one.SharedId, one.TtlMs).CompareTo((other.Deadline, other.SharedId, other.TtlMs)) >= 0
+            ? one
+            : other;
+}

@@ -1,0 +1,117 @@
+using System.Buffers;
+using RaftCluster.Node.Sites;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Sites;
+using RaftCluster.Tests.Node.Http;
+using static RaftCluster.Tests.Node.Sites.TestSites;
+
+namespace RaftCluster.Tests.Node.Sites;
+
+/// <summary>A transaction of any length goes to another site in parts, and is applied there in one revision.</summary>
+public sealed class LongTransactionTests
+{
+    private const int Rows = 20;
+
+    [Theory]
+    [InlineData("newest", 5)]
+    [InlineData("merge", 5)]
+    [InlineData("newest", 4)]
+    public async Task Short_patches_of_long_rows_arrive_in_one_revision(string rule, int stateVersion)
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us", options => options with { StateVersion = stateVersion });
+        await ShareAsync($$"""{"sites":["eu","us"],"conflicts":"{{rule}}"}""", eu, us);
+
+        await PatchLongRowsAsync(eu);
+        await MeetAsync(eu, us);
+
+        Assert.Equal(ValuesOf(eu), ValuesOf(us));
+        Assert.Single(us.RowsOf().DistinctBy(static row => row.Revision));
+        Assert.Empty(us.RowsOf(SystemTables.Staged));
+    }
+
+    [Fact]
+    public async Task Parts_of_a_page_are_short_and_have_each_row_once()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
+        var revision = await PatchLongRowsAsync(eu);
+        using var rows = eu.Store.Read();
+        var site = SiteRow.Read(rows, "us")!;
+        var changes = new SharedChanges(
+            rows, eu.Services.Definitions, OwnSite.Read(rows)!, site, site.Id, TimeProvider.System);
+
+        List<byte[]> parts = [changes.Follow(revision).Changes.ToArray()];
+        parts.AddRange(changes.ReadRest(eu.Store).Select(static part => part.ToArray()));
+
+        Assert.All(parts, static part => Assert.InRange(part.Length, 0, 3 << 20));
+        Assert.Equal(
+            [.. Enumerable.Repeat(SiteChangeKind.Row, Rows), SiteChangeKind.Commit],
+            parts.SelectMany(static part => SiteChange.ReadAll(part)).Select(static change => change.Kind));
+    }
+
+    [Fact]
+    public async Task Link_stages_nothing_again_until_there_is_room_for_its_last_try()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
+        await CutAsync(eu, us);
+        var local = new LocalSite(
+            us.Consensus, us.Store, new(), TimeProvider.System,
+            static (_, staged) => staged > StagedParts.Longest ? "no room" : null);
+        var (changes, stop) = (new byte[3 * StagedParts.Longest], TestContext.Current.CancellationToken);
+
+        await Assert.ThrowsAsync<LinkFault>(() => local.ApplyAsync(Site(), changes, [], stop));
+        var first = Assert.Single(us.RowsOf(SystemTables.Staged));
+        await Assert.ThrowsAsync<LinkFault>(() => local.ApplyAsync(Site(), changes, [], stop));
+        Assert.Equal(first.Revision, Assert.Single(us.RowsOf(SystemTables.Staged)).Revision);
+
+        await local.ApplyAsync(Site(), default, [], stop);
+        Assert.Empty(us.RowsOf(SystemTables.Staged));
+
+        SiteRow Site()
+        {
+            using var rows = us.Store.Read();
+            return SiteRow.Read(rows, "eu")!;
+        }
+    }
+
+    [Fact]
+    public void List_that_is_cut_at_any_bytes_is_joined_again()
+    {
+        var list = new ArrayBufferWriter<byte>();
+        new SiteChange(SiteChangeKind.Row, "table", "record"u8.ToArray()).WriteTo(list);
+        SiteChange.Commit.WriteTo(list);
+        new SiteChange(SiteChangeKind.Lost, "t", new byte[40]).WriteTo(list);
+        for (var length = 1; length <= list.WrittenCount; length++)
+        {
+            var joiner = new ChangeJoiner();
+            var lists = list.WrittenSpan.ToArray().Chunk(length).Select(part => joiner.Add(part, isLast: false));
+
+            Assert.Equal([6, 0, 40], lists.SelectMany(SiteChange.ReadAll).Select(static one => one.Record.Length));
+        }
+
+        var cutShort = new ChangeJoiner().Add(list.WrittenSpan[..^1], isLast: true);
+        Assert.Throws<InvariantException>(() => SiteChange.ReadAll(cutShort).ToList());
+    }
+
+    private static async Task<long> PatchLongRowsAsync(TestNode site)
+    {
+        for (var row = 0; row < Rows; row++)
+        {
+            await site.SetAsync($"{row}", $$"""{"text":"{{new string((char)('a' + row), 700_000)}}"}""");
+        }
+
+        var patches = Enumerable.Range(0, Rows)
+            .Select(static row => $$$"""{"op":"patch","table":"t","key":"{{{row}}}","value":{"n":1}}""");
+        var answer = await site.SendAsync(
+            "POST", "/v1/txn", $$"""{"then":[{{string.Join(',', patches)}}]}""", "Raft-Wait: 60s");
+        Assert.Equal(200, answer.Status);
+        return answer.Json.GetProperty("revision").GetInt64();
+    }
+
+    private static IEnumerable<ulong> ValuesOf(TestNode site) =>
+        site.RowsOf().Select(static row => System.IO.Hashing.XxHash3.HashToUInt64(row.Value.Span));
+}

@@ -1,0 +1,157 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Leases;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Leases;
+using RaftCluster.StateMachine.Sites;
+using RaftCluster.Tests.Node.Http;
+using static RaftCluster.Tests.Node.Sites.TestSites;
+
+namespace RaftCluster.Tests.Node.Sites;
+
+/// <summary>Each site has one lease for the shared rows of a put. A keep-alive at any site renews them all.</summary>
+public sealed class SharedKeepAliveTests
+{
+    private const long Second = 1_000_000;
+
+    [Theory]
+    [InlineData("newest")]
+    [InlineData("record")]
+    [InlineData("merge")]
+    public async Task Keep_alive_at_any_site_grants_the_written_ttl_and_keeps_ids(string rule)
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync($$"""{"sites":["eu","us"],"conflicts":"{{rule}}"}""", eu, us);
+        await CutAsync(eu, us);
+        await eu.SetAsync("k?ttl=1h", "{}");
+        Advance(us, 40 * Second);
+        await LinkAsync(eu, us);
+        await us.SeesAsync("k", "{}");
+        var (atEu, atUs) = (LeaseOf(eu), LeaseOf(us));
+        Assert.True(us.Services.Leases.Peek(atUs.Id) < TimeSpan.FromSeconds(3600 - 39));
+
+        var kept = await us.SendAsync("PUT", $"/v1/leases/{atUs.Id}");
+        await MeetAsync(eu, us);
+
+        Assert.Equal("1h", kept.Json.GetProperty("ttl").GetString());
+        var renewed = LeaseOf(us).Expiry;
+        Assert.Equal(atEu.Expiry with { Deadline = renewed.Deadline }, renewed);
+        Assert.True(renewed.Deadline >= atEu.Expiry.Deadline + (39 * Second));
+        Assert.Equal(((atEu.Id, renewed), atUs.Id), (LeaseOf(eu), LeaseOf(us).Id));
+        await eu.WriteAsync("PUT", $"/v1/leases/{atEu.Id}");
+    }
+
+    [Theory]
+    [InlineData("newest", false)]
+    [InlineData("newest", true)]
+    [InlineData("prompt", false)]
+    [InlineData("merge", false)]
+    public async Task Keep_alive_counts_for_a_concurrent_patch(string rule, bool hasExpired)
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync($$"""{"sites":["eu","us"],"conflicts":"{{rule}}"}""", eu, us);
+        await eu.SetAsync("k?ttl=1h", "{}");
+        await us.SeesAsync("k", "{}");
+        await CutAsync(eu, us);
+        await us.WriteAsync("PATCH", $"{Table}/rows/k", """{"n":1}""", "Content-Type: application/merge-patch+json");
+        await (hasExpired ? us.WriteAsync("DELETE", $"/v1/leases/{LeaseOf(us).Id}") : Task.CompletedTask);
+        await eu.WriteAsync("PUT", $"/v1/leases/{LeaseOf(eu).Id}");
+        var renewed = LeaseOf(eu);
+
+        await LinkAsync(eu, us);
+        await MeetAsync(eu, us);
+
+        Assert.Equal((renewed, renewed.Expiry), (LeaseOf(eu), LeaseOf(us).Expiry));
+        await eu.SeesAsync("k", """{"n":1}""");
+        await us.SeesAsync("k", """{"n":1}""");
+    }
+
+    [Fact]
+    public async Task Keep_alive_renews_an_open_version_of_the_same_lease()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync("""{"sites":["eu","us"],"conflicts":"record"}""", eu, us);
+        await eu.SetAsync("k?ttl=1h", "{}");
+        await us.SeesAsync("k", "{}");
+        await CutAsync(eu, us);
+        await eu.WriteAsync("PATCH", $"{Table}/rows/k", """{"n":1}""", "Content-Type: application/merge-patch+json");
+        await us.WriteAsync("PATCH", $"{Table}/rows/k", """{"n":2}""", "Content-Type: application/merge-patch+json");
+        await LinkAsync(eu, us);
+        await MeetAsync(eu, us);
+
+        await eu.WriteAsync("PUT", $"/v1/leases/{LeaseOf(eu).Id}");
+
+        Assert.Equal(2, (await eu.ConflictsAsync()).Length);
+        Assert.All(
+            eu.RowsOf(SystemTables.Leases),
+            lease => Assert.Equal(LeaseOf(eu).Expiry, ExpiryLeases.ExpiryOf(0, LeaseRecord.Read(lease.Value.Span))));
+    }
+
+    [Fact]
+    public async Task Puts_of_one_moment_keep_their_own_leases_at_another_site()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
+        var (clock, moment) = (eu.Consensus.EntryTime!, eu.Consensus.EntryTime!() + 1000);
+        eu.Consensus.EntryTime = () => moment;
+        await eu.SetAsync("k?ttl=1h", "{}");
+        await eu.SetAsync("other?ttl=1h", "{}");
+        eu.Consensus.EntryTime = clock;
+        await us.SeesAsync("other", "{}");
+        Assert.Equal(LeaseOf(us).Expiry.Deadline, LeaseOf(us, "other").Expiry.Deadline);
+
+        await us.WriteAsync("DELETE", $"/v1/leases/{LeaseOf(us).Id}");
+
+        await eu.SeesAsync("k", null);
+        Assert.Equal((1, 1), (eu.RowsOf().Count, us.RowsOf().Count));
+    }
+
+    [Fact]
+    public async Task End_that_was_proposed_before_a_renewal_came_ends_nothing()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
+        await eu.SetAsync("k?ttl=1h", "{}");
+        await us.SeesAsync("k", "{}");
+        var due = new DueLease(LeaseOf(eu).Id, Assert.Single(eu.RowsOf(SystemTables.Leases)).Created);
+        await us.WriteAsync("PUT", $"/v1/leases/{LeaseOf(us).Id}");
+        await MeetAsync(eu, us);
+
+        var end = EntryCodec.EncodeTransaction(Transaction.Of(DueLease.End([due], eu.Consensus.LedTerm)));
+        await eu.Consensus.ProposeAsync(end, Durability.Quorum, TestContext.Current.CancellationToken);
+
+        Assert.Equal(due.Id, LeaseOf(eu).Id);
+    }
+
+    [Fact]
+    public async Task Write_tells_no_past_deadline_of_a_lease_kept_outside_the_log()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
+        await eu.WriteAsync("PUT", "/v1/kv/own?ttl=1h", "1");
+        Advance(eu, 7200 * Second);
+        await eu.SetAsync($"k?lease={Assert.Single(eu.RowsOf("kv")).Lease}", "{}");
+
+        Assert.True(SharedRecord.Read(Assert.Single(eu.RowsOf(SystemTables.Versions)).Value).Expiries.IsEmpty);
+    }
+
+    /// <summary>Gives a site's entries later times. Its timers do not notice.</summary>
+    private static void Advance(TestNode site, long microseconds)
+    {
+        var clock = site.Consensus.EntryTime!;
+        site.Consensus.EntryTime = () => clock() + microseconds;
+    }
+
+    private static (long Id, Expiry Expiry) LeaseOf(TestNode site, string key = "k")
+    {
+        using var rows = site.Store.Read();
+        var id = rows.Get("t", System.Text.Encoding.UTF8.GetBytes(key), rows.Position.Revision)!.Lease;
+        var lease = rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(id), rows.Position.Revision)!;
+        return (id, ExpiryLeases.ExpiryOf(id, LeaseRecord.Read(lease.Value.Span)));
+    }
+}
