@@ -131,7 +131,8 @@ public sealed class RemovedRowsTests : IDisposable
                 EntryCodec.EncodeTransaction(
                     Transaction.Of(new Operation.Put(Table, longKey, default, null, new LeaseChoice(lease, 0))))));
 
-        long MemoryOf(byte[] transaction) => Growth.MemoryOfKeys(transaction, _store, new LeaseMemory(), Most);
+        long MemoryOf(byte[] transaction) =>
+            Growth.MemoryOfKeys(transaction, _store, new LeaseMemory(), Most).ToRemove;
     }
 
     private void Fill(string prefix, int count) =>

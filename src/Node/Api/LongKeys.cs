@@ -24,15 +24,14 @@ internal sealed class LongKeys
 
     /// <summary>A transaction that a follower may propose by itself; empty if the leader must judge its keys.</summary>
     public static ReadOnlyMemory<byte> UnlessIn(ReadOnlyMemory<byte> transaction) =>
-        Growth.BytesOfLongKeys(transaction.Span) > 0 ? default : transaction;
+        Growth.MemoryOfKeys(transaction.Span).OfLongKeys > 0 ? default : transaction;
 
     /// <summary>Refuses a write of very long keys while the files' keys take all of their memory.</summary>
     /// <param name="node">This node.</param>
-    /// <param name="transaction">What the write is to propose, not framed.</param>
+    /// <param name="bytes">The bytes of the write's long keys.</param>
     /// <returns>Null when it is taken.</returns>
-    public Problem? Refuse(NodeServices node, ReadOnlySpan<byte> transaction)
+    public Problem? Refuse(NodeServices node, long bytes)
     {
-        var bytes = Growth.BytesOfLongKeys(transaction);
         if (bytes == 0)
         {
             return null;

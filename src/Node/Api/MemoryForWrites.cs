@@ -22,18 +22,27 @@ internal sealed class MemoryForWrites
     /// <summary>The memory for the keys of one revision.</summary>
     public long Most { get; set; } = LargeLeases.DefaultBudget;
 
-    /// <summary>Refuses a write that removes too many keys in one revision, now or at the end of a lease.</summary>
-    /// <param name="store">The rows.</param>
+    /// <summary>The memory for very long keys.</summary>
+    public LongKeys LongKeys { get; } = new();
+
+    /// <summary>
+    /// Refuses a write that removes too many keys in one revision, now or at the end of a lease, and a write of very
+    /// long keys that have no room.
+    /// </summary>
+    /// <param name="node">This node.</param>
     /// <param name="transaction">What the write is to propose, not framed.</param>
+    /// <param name="mayRemove">Whether it may remove a range, or put rows on a lease.</param>
     /// <returns>Null when it is taken.</returns>
-    public Problem? Refuse(IStateMachine store, ReadOnlySpan<byte> transaction) =>
-        Growth.MemoryOfKeys(transaction, store, _leases, Most) <= Most
-            ? null
+    public Problem? Refuse(NodeServices node, ReadOnlySpan<byte> transaction, bool mayRemove)
+    {
+        var keys = Growth.MemoryOfKeys(transaction, mayRemove ? node.Store : null, _leases, Most);
+        return keys.ToRemove <= Most
+            ? LongKeys.Refuse(node, keys.OfLongKeys)
             : new Problem(
                 ProblemCode.TooLarge,
                 $"the keys that would be removed in one revision need more than {ByteSize.Show(Most)} of memory; "
-                + $"nothing was done: "
-                + "delete a smaller range at a time, or put further rows on another lease");
+                + "nothing was done: delete a smaller range at a time, or put further rows on another lease");
+    }
 
     /// <summary>
     /// Whether a write removes so many keys that it must not share a log entry with others of its kind.

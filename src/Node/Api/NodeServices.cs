@@ -86,9 +86,6 @@ internal class NodeServices
 
     public MemoryForWrites MemoryForWrites { get; } = new();
 
-    /// <summary>Whether it takes very long keys.</summary>
-    public LongKeys LongKeys { get; } = new();
-
     /// <summary>The links to other clusters; null before there are any.</summary>
     public SiteKeeper? Sites { get; set; }
 

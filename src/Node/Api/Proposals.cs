@@ -61,12 +61,10 @@ internal static class Proposals
                 continue;
             }
 
-            var tooLarge = change.RemovesMany || change.PutsOnLease
-                ? node.MemoryForWrites.Refuse(node.Store, plan.Transaction.Span)
-                : null;
-            tooLarge ??= change.FreesHistory ? null : node.LongKeys.Refuse(node, plan.Transaction.Span);
+            var (transaction, mayRemove) = (plan.Transaction, change.RemovesMany || change.PutsOnLease);
             if (!change.FreesHistory
-                && (tooLarge ?? RoomForWrites.Refuse(node, plan.Transaction.Span, change.RemovesMany)) is { } full)
+                && (node.MemoryForWrites.Refuse(node, transaction.Span, mayRemove)
+                    ?? RoomForWrites.Refuse(node, transaction.Span, change.RemovesMany)) is { } full)
             {
                 // What was done under its key before is still told.
                 return (key is null ? null : await CatchUpAsync(request, key, deadline)) ?? new Decision(null, full);
@@ -74,10 +72,10 @@ internal static class Proposals
 
             // Held items of a batch keep their order, so none of them waits for a turn.
             var proposal = !held && change.RemovesMany
-                && node.MemoryForWrites.IsLarge(node.Store, plan.Transaction.Span)
-                ? await node.MemoryForWrites.ProposeInTurnAsync(node, plan.Transaction, key, options, deadline.Token)
+                && node.MemoryForWrites.IsLarge(node.Store, transaction.Span)
+                ? await node.MemoryForWrites.ProposeInTurnAsync(node, transaction, key, options, deadline.Token)
                 : await node.Consensus.ProposeAsync(
-                    Frame(key, options, plan.Transaction), options.Durability, deadline.Token, held);
+                    Frame(key, options, transaction), options.Durability, deadline.Token, held);
             if (proposal is Proposal.TooNew && change.TryOlder())
             {
                 held = false;

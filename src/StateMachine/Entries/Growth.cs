@@ -31,33 +31,6 @@ public static class Growth
         }
     }
 
-    /// <summary>The bytes of the keys that a transaction may write, and that are too long for a table.</summary>
-    /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
-    public static long BytesOfLongKeys(ReadOnlySpan<byte> transaction)
-    {
-        if (transaction.Length <= FieldLimits.MaximumKeyLength)
-        {
-            return 0;
-        }
-
-        var reader = new SpanReader(transaction[EntryCodec.LengthPrefix..], "transaction");
-        switch (EntryCodec.ReadKind(ref reader))
-        {
-            case CommandKind.Put:
-                return IfLong(EntryReader.ReadCommand(ref reader, CommandKind.Put, frame: null).Key.Length);
-            case CommandKind.Transaction:
-                var read = TransactionCodec.Read(ref reader);
-                return All(read.Then.Concat(read.Else))
-                    .Where(static operation => operation is not Operation.Choose && operation.Grows)
-                    .SelectMany(static operation => operation.Touches())
-                    .Sum(static keys => IfLong(keys.Start.Length));
-            default:
-                return 0;
-        }
-
-        static long IfLong(int length) => length > FieldLimits.MaximumKeyLength ? length : 0;
-    }
-
     /// <summary>
     /// Whether a transaction has enough operations to replace so many bytes, were its rows the largest.
     /// </summary>
@@ -117,38 +90,43 @@ public static class Growth
         return sum;
     }
 
-    /// <summary>
-    /// About how much memory each node needs for keys that a transaction does not name itself: those of its ranges, and
-    /// those of a lease that it puts rows on, because the end of a lease can't be refused.
-    /// </summary>
+    /// <summary>What the keys of a transaction ask of each node's memory.</summary>
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
-    /// <param name="store">The rows.</param>
-    /// <param name="leases">What this node knows of leases; null to count only the ranges.</param>
-    /// <param name="most">Where to stop counting.</param>
-    /// <returns>The sum; what is above <paramref name="most"/> may be short of it.</returns>
-    public static long MemoryOfKeys(ReadOnlySpan<byte> transaction, IStateMachine store, LeaseMemory? leases, long most)
+    /// <param name="store">The rows; null to count only the long keys.</param>
+    /// <param name="leases">What this node knows of leases; null to leave them out.</param>
+    /// <param name="most">Where to stop counting the memory for removals.</param>
+    public static KeyMemory MemoryOfKeys(
+        ReadOnlySpan<byte> transaction, IStateMachine? store = null, LeaseMemory? leases = null, long most = 0)
     {
-        var reader = new SpanReader(transaction[EntryCodec.LengthPrefix..], "transaction");
-        var kind = EntryCodec.ReadKind(ref reader);
-        if (kind is CommandKind.Put or CommandKind.Delete)
+        var mayHaveLongKeys = transaction.Length > FieldLimits.MaximumKeyLength;
+        if (store is null && !mayHaveLongKeys)
         {
-            return 0;
+            return default;
         }
 
-        using var rows = store.Read();
+        var reader = new SpanReader(transaction[EntryCodec.LengthPrefix..], "transaction");
+        var kind = EntryCodec.ReadKind(ref reader);
+        switch (kind)
+        {
+            case CommandKind.Put when mayHaveLongKeys:
+                return new KeyMemory(0, IfLong(EntryReader.ReadCommand(ref reader, kind, frame: null).Key.Length));
+            case CommandKind.Put or CommandKind.Delete:
+            case not CommandKind.Transaction when store is null:
+                return default;
+        }
+
+        using var rows = store?.Read();
         if (kind == CommandKind.Clear)
         {
             var clearing = ClearingCodec.Read(ref reader);
-            return rows.MemoryToRemove(clearing.Table, clearing.Range, together: true, most);
+            return new KeyMemory(rows!.MemoryToRemove(clearing.Table, clearing.Range, together: true, most), 0);
         }
 
         var read = kind == CommandKind.Transaction
             ? TransactionCodec.Read(ref reader)
             : Transaction.Of(EntryReader.ReadCommand(ref reader, kind, frame: null).ToCommand().ToOperation());
-        var ofRanges = Math.Max(MemoryOfKeys(read.Then, rows, most), MemoryOfKeys(read.Else, rows, most));
-        return leases is not null && (MayPutOnLease(read.Then) || MayPutOnLease(read.Else))
-            ? Math.Max(ofRanges, MemoryOfLeases(read, rows, leases, most))
-            : ofRanges;
+        return new KeyMemory(
+            rows is null ? 0 : MemoryToRemove(read, rows, leases, most), mayHaveLongKeys ? BytesOfLongKeys(read) : 0);
     }
 
     /// <summary>
@@ -161,7 +139,7 @@ public static class Growth
     {
         if (EndOfLeases(transaction) is not { } end)
         {
-            return MemoryOfKeys(transaction, store, leases: null, most) > most;
+            return MemoryOfKeys(transaction, store, leases: null, most).ToRemove > most;
         }
 
         using var rows = store.Read();
@@ -179,6 +157,21 @@ public static class Growth
             && TransactionCodec.Read(ref reader).Then is [Operation.EndLeases end]
             ? end
             : null;
+    }
+
+    private static long BytesOfLongKeys(Transaction transaction) => All(transaction.Then.Concat(transaction.Else))
+        .Where(Grows)
+        .SelectMany(static operation => operation.Touches())
+        .Sum(static keys => IfLong(keys.Start.Length));
+
+    private static long IfLong(int length) => length > FieldLimits.MaximumKeyLength ? length : 0;
+
+    private static long MemoryToRemove(Transaction transaction, IRowReader rows, LeaseMemory? leases, long most)
+    {
+        var ofRanges = Math.Max(MemoryOfKeys(transaction.Then, rows, most), MemoryOfKeys(transaction.Else, rows, most));
+        return leases is not null && (MayPutOnLease(transaction.Then) || MayPutOnLease(transaction.Else))
+            ? Math.Max(ofRanges, MemoryOfLeases(transaction, rows, leases, most))
+            : ofRanges;
     }
 
     private static long MemoryOfKeys(ImmutableArray<Operation> branch, IRowReader rows, long most)

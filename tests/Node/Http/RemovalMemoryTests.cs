@@ -48,7 +48,7 @@ public sealed class RemovalMemoryTests : IAsyncLifetime
     public async Task Long_keys_are_refused_while_the_files_keys_fill_their_budget()
     {
         var key = new string('k', 4000);
-        _node.Services.LongKeys.Most = key.Length;
+        _node.Services.MemoryForWrites.LongKeys.Most = key.Length;
         Assert.Equal(201, (await _node.SendAsync("PUT", $"/v1/kv/{key}1", "v")).Status);
         _node.Store.Flush();
 

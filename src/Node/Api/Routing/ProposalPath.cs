@@ -26,9 +26,7 @@ internal static class ProposalPath
         Func<RequestContext, Proposal?, Result?, T> conclude)
     {
         var node = request.Node;
-        var tooLarge = node.MemoryForWrites.Refuse(node.Store, transaction.Span)
-            ?? node.LongKeys.Refuse(node, transaction.Span);
-        if (tooLarge is not null)
+        if (node.MemoryForWrites.Refuse(node, transaction.Span, mayRemove: true) is { } tooLarge)
         {
             return conclude(request, null, new Result.Refused(tooLarge));
         }
