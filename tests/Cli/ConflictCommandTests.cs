@@ -45,6 +45,13 @@ public sealed class ConflictCommandTests : IAsyncLifetime
         Assert.Empty(_prompt.Out);
     }
 
+    [Fact]
+    public async Task List_takes_a_prefix()
+    {
+        Assert.Equal(ExitCodes.Ok, await _prompt.RunAsync("conflict", "list", "carts", "--prefix", "a/"));
+        Assert.Equal(["a/1", "a/1"], _prompt.Out.TrimEnd().Split('\n').Select(line => line.Split('\t')[0]));
+    }
+
     [Theory]
     [InlineData(ExitCodes.Usage, "resolve", "carts/b")]
     [InlineData(ExitCodes.Usage, "resolve", "carts", "--delete")]

@@ -26,14 +26,28 @@ public sealed class ConflictClient
     /// <param name="limit">The most rows; null for all.</param>
     /// <param name="cancellation">Gives up.</param>
     /// <exception cref="RaftClusterException">There is no such table, or its leader orders all writes.</exception>
-    public async IAsyncEnumerable<RowConflict> ListAsync(
-        string table, string start = "", int? limit = null, [EnumeratorCancellation] CancellationToken cancellation = default)
+    public IAsyncEnumerable<RowConflict> ListAsync(
+        string table, string start = "", int? limit = null, CancellationToken cancellation = default) =>
+        ListWithPrefixAsync(table, "", start, limit, cancellation);
+
+    /// <summary>Lists only the rows whose keys have a prefix, as a token that is limited to those must.</summary>
+    /// <param name="table">The table's name.</param>
+    /// <param name="prefix">What their keys begin with.</param>
+    /// <param name="start">The key from which to begin; empty for the first.</param>
+    /// <param name="limit">The most rows; null for all.</param>
+    /// <param name="cancellation">Gives up.</param>
+    /// <exception cref="RaftClusterException">There is no such table, or its leader orders all writes.</exception>
+    public async IAsyncEnumerable<RowConflict> ListWithPrefixAsync(
+        string table, string prefix, string start = "", int? limit = null,
+        [EnumeratorCancellation] CancellationToken cancellation = default)
     {
         ArgumentNullException.ThrowIfNull(table);
+        ArgumentNullException.ThrowIfNull(prefix);
         var left = limit ?? int.MaxValue;
         for (var next = start; next is not null && left > 0;)
         {
             var target = $"/v1/conflicts?table={Uri.EscapeDataString(table)}"
+                + (prefix.Length == 0 ? "" : $"&prefix={Uri.EscapeDataString(prefix)}")
                 + (next.Length == 0 ? "" : $"&start={Uri.EscapeDataString(next)}")
                 + (left < MostRows ? string.Create(CultureInfo.InvariantCulture, $"&limit={left}") : "");
             var answer = await _dispatcher.SendAsync(_requests.Read("conflict.list", target, ReadOptions.Default), cancellation);

@@ -110,4 +110,17 @@ public sealed partial class AccessTests
         Assert.Equal((400, "guard"), (guard.Status, guard.Field));
         Assert.Contains("'jobs/' guards every key that begins so", guard.Text, StringComparison.Ordinal);
     }
+
+    [Theory]
+    [InlineData("&prefix=app/", 200)]
+    [InlineData("&prefix=app", 403)]
+    [InlineData("&start=app/", 403)]
+    public async Task Limited_token_lists_only_the_conflicts_of_its_rows(string query, int status)
+    {
+        await using var node = await TestNode.LeaderAsync(Asking);
+        await node.SendAsync("PUT", "/v1/tables/t", """{"leaderless":{},"conflicts":"record"}""", Showing(Admin));
+        var token = await MakeAsync(node, "app", """{"role":"read","on":["t/app/"]}""");
+
+        Assert.Equal(status, (await node.GetAsync($"/v1/conflicts?table=t{query}", Showing(token))).Status);
+    }
 }

@@ -38,15 +38,19 @@ internal static class ConflictCommand
     {
         var table = new Argument<string>("table") { Description = "The table." };
         var open = new Option<bool>("--open") { Description = "Only rows for which somebody must choose, and none whose versions lost." };
+        var prefix = new Option<string?>("--prefix") { Description = "Only rows whose keys begin so." };
         var command = new Command(
             "list",
             "Lists the conflicts of a table: a line for each version, with the row's key, the version's id, state, time and value.\n"
             + "With --json a line for each row.")
-        { table, open };
+        { table, prefix, open };
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
             var list = new ListOutput(context, "conflicts", "key", "version", "state", "time", "value");
-            await foreach (var row in client.Conflicts.ListAsync(context.Parsed.GetRequiredValue(table), cancellation: context.Cancellation))
+            var rows = client.Conflicts.ListWithPrefixAsync(
+                context.Parsed.GetRequiredValue(table), context.Parsed.GetValue(prefix) ?? "",
+                cancellation: context.Cancellation);
+            await foreach (var row in rows)
             {
                 if (context.Parsed.GetValue(open) && !row.IsOpen)
                 {

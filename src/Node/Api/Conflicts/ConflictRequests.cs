@@ -10,10 +10,11 @@ internal static class ConflictRequests
     /// <summary>A page ends behind the row with which its values have so many bytes.</summary>
     public const long MostBytes = 4 << 20;
 
-    /// <summary>Answers with a page of a table's conflicts, from a key on.</summary>
-    public static async ValueTask ListAsync(RequestContext request, string name, byte[]? start, int limit)
+    /// <summary>Answers with a page of the conflicts of the rows with a prefix, from a key on.</summary>
+    public static async ValueTask ListAsync(
+        RequestContext request, string name, byte[] prefix, byte[]? start, int limit)
     {
-        if (RequestAccess.OfRead(request, name, KeyRange.All) is { } forbidden)
+        if (RequestAccess.OfRead(request, name, KeyRange.Prefix(prefix)) is { } forbidden)
         {
             await request.RefuseAsync(forbidden);
             return;
@@ -33,9 +34,11 @@ internal static class ConflictRequests
         }
 
         // One row more than asked for says where the next page begins.
-        var found = table!.Definition.Leaderless is null
+        start = prefix.AsSpan().SequenceCompareTo(start) > 0 ? prefix : start;
+        var read = table!.Definition.Leaderless is null
             ? SharedConflicts.Read(request, table, start, limit + 1)
             : await CopiedVersions.ListAsync(request, table, start, limit + 1);
+        var found = read.TakeWhile(row => row.Key.AsSpan().StartsWith(prefix)).ToList();
         var (count, bytes) = (0, 0L);
         while (count < Math.Min(found.Count, limit) && bytes < MostBytes)
         {

@@ -19,13 +19,17 @@ internal static class ConflictList
     {
         var name = call.Query.Take("table") ?? "";
         var limit = MostRows;
+        var ofPrefix = call.Query.TakeBound("prefix", out var prefix);
         var problem = call.Query.TakeBound("start", out var start)
+            ?? ofPrefix
             ?? (call.Query.Take("limit") is not { } text ? null
                 : Numbers.Read(text, 1, MostRows) is { } stated && (limit = (int)stated) > 0 ? null
                 : Problem.Malformed("limit", $"limit is a whole number from 1 to {MostRows}, not '{text}'"))
-            ?? call.Query.RefuseRest("table", "start", "limit")
+            ?? call.Query.RefuseRest("table", "prefix", "start", "limit")
             ?? (name.Length == 0 ? Problem.Malformed("table", "table is missing: the name of a shared table, or of one without a leader") : TableChecks.Check("table", name));
-        return problem is not null ? call.RefuseAsync(problem) : ConflictRequests.ListAsync(call, name, start, limit);
+        return problem is not null
+            ? call.RefuseAsync(problem)
+            : ConflictRequests.ListAsync(call, name, prefix ?? [], start, limit);
     }
 
     public static ValueTask ShowAsync(Call call, Result.ConflictsListed page)
@@ -51,6 +55,6 @@ internal static class ConflictList
     /// <summary>Whether a request stays within the rows that its token is for.</summary>
     public static Problem? Limit(Call call, Caller caller) =>
         QueryParameters.Read(call.Target.Query, out var query) is null && query.Take("table") is { } table
-            ? RequestAccess.OfRows(call, caller, table, KeyRange.All)
+            ? RequestAccess.OfRows(call, caller, table, KeyRange.Prefix(query.TakeBytes("prefix")))
             : null;
 }

@@ -40,6 +40,7 @@ internal static class ConflictSpec
         Parameters =
         [
             InQuery("table", Text, "The table.") with { IsRequired = true },
+            InQuery("prefix", Text, "Only rows whose keys begin so."),
             InQuery("start", Text, "The key from which to begin."),
             InQuery("limit", Int.Between(1, ConflictList.MostRows), "The most rows."),
             .. RequestHeaders.OfNode,

@@ -77,6 +77,24 @@ public sealed class ConflictTests
         Assert.Equal("table-absent", (await node.GetAsync("/v1/conflicts?table=nowhere")).Code);
     }
 
+    [Theory]
+    [InlineData("prefix=1&limit=1", "1")]
+    [InlineData("prefix=2", "2")]
+    [InlineData("prefix=2&start=1", "2")]
+    [InlineData("prefix=1&start=2", "")]
+    public async Task List_with_a_prefix_names_no_other_key(string query, string keys)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await ConflictAsync(node, isShared: true, "newest");
+        await MergeAsync(node, "2", """{"n":1}""", time: 1);
+
+        var page = (await node.GetAsync($"/v1/conflicts?table=t&{query}")).Json;
+
+        var items = page.GetProperty("items").EnumerateArray();
+        Assert.Equal(keys, string.Concat(items.Select(static item => item.GetProperty("key").GetString())));
+        Assert.Null(page.GetProperty("next").GetString());
+    }
+
     /// <summary>Has two writers, who don't know of each other, write the row: first <c>{"n":1}</c>, then <c>{"n":2}</c>.</summary>
     private static async Task ConflictAsync(TestNode node, bool isShared, string rule)
     {
