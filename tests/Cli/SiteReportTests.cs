@@ -30,6 +30,12 @@ public sealed class SiteReportTests
         SiteCommand.Lines(_sites));
 
     [Fact]
+    public void Comparison_that_does_not_begin_names_backlog_and_causes() => Assert.StartsWith(
+        "it has not begun its part, and has yet to take 7 of this site's revisions. Its disk may be low",
+        SiteCompareCommand.WhyNotBegun(backlog: 7),
+        StringComparison.Ordinal);
+
+    [Fact]
     public void Nothing_is_green_while_rows_differ()
     {
         var sites = new SiteList

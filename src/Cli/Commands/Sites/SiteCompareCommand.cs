@@ -65,6 +65,11 @@ internal static class SiteCompareCommand
                 + $"does not look for rows that it lacks");
     }
 
+    /// <summary>A site does not tell others why it waits. They see only that it takes nothing.</summary>
+    internal static string WhyNotBegun(long backlog) => "it has not begun its part"
+        + (backlog > 0 ? $", and has yet to take {backlog} of this site's revisions" : "")
+        + ". Its disk may be low, or its link to this site may be down: 'raftctl site list' there says which";
+
     private static async Task<(string Line, int ExitCode)> CompareAsync(
         RaftClusterClient client, string name, CancellationToken cancellation)
     {
@@ -95,7 +100,7 @@ internal static class SiteCompareCommand
             }
             else if (Stopwatch.GetElapsedTime(moved) > _patience)
             {
-                var why = site.Waits ?? "it has not begun its part: run 'raftctl site list' there";
+                var why = site.Waits ?? WhyNotBegun(site.Backlog);
                 return ($"{name}: not compared yet, {why}", ExitCodes.Unavailable);
             }
         }
