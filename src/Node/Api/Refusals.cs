@@ -8,6 +8,14 @@ namespace RaftCluster.Node.Api;
 /// <summary>What is answered when the state machine refused a write, whatever write it was.</summary>
 internal static class Refusals
 {
+    /// <summary>Refuses a request that may read many rows, while those before it hold too many.</summary>
+    public static Problem? OfWaitingRows(NodeServices node) => node.LongReads.Waiting.IsFull
+        ? new Problem(ProblemCode.Overloaded, "requests that wait hold all the memory for their rows; nothing was done")
+        {
+            Retryable = true,
+        }
+        : null;
+
     /// <summary>The problem that an outcome is; null when it is the write's own to show.</summary>
     /// <param name="outcome">The outcome.</param>
     /// <param name="change">What was to be changed.</param>

@@ -212,11 +212,13 @@ internal sealed class ChangeCursor : IDisposable
                 continue;
             }
 #endif
-            if (rendered is { IsTooLarge: false })
+            if (rendered is { IsTooLarge: false } && !receiver.Take(rendered))
             {
-                receiver.Take(rendered);
+                _hasRest = true;
+                return FeedStep.More;
             }
-            else if (rendered?.IsFor(_subscriber) == true)
+
+            if (rendered is { IsTooLarge: true } && rendered.IsFor(_subscriber))
             {
                 Part();
                 return FeedStep.More;
@@ -301,7 +303,6 @@ internal sealed class ChangeCursor : IDisposable
 #endif
             if (!YieldTransaction(walk, receiver))
             {
-                _place = walk.Place;
                 return false;
             }
 
@@ -312,17 +313,26 @@ internal sealed class ChangeCursor : IDisposable
         return Next > last;
     }
 
-    /// <returns>Whether the transaction was yielded to its end.</returns>
+    /// <returns>Whether the transaction was yielded to its end; otherwise it notes where to go on.</returns>
     private bool YieldTransaction(IChangeWalk walk, IChangeReceiver receiver)
     {
         Position = IsInside ? Position : -1;
+        var place = IsInside ? _place : walk.Place;
         while (walk.NextChange())
         {
             Position++;
             var takesMore = !_subscriber.Filter.Wants(walk.Kind, walk.Table, walk.Key) || receiver.Take(walk);
-            _searchable -= CostOfChange;
-            if ((!takesMore || _searchable <= 0) && walk.Place.Offset < walk.Length)
+            if (!takesMore && receiver.LacksRoom)
             {
+                (_place, Position) = (place, Position - 1);
+                return false;
+            }
+
+            place = walk.Place;
+            _searchable -= CostOfChange;
+            if ((!takesMore || _searchable <= 0) && place.Offset < walk.Length)
+            {
+                _place = place;
                 return false;
             }
         }

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Unicode;
+using RaftCluster.Node.Connections;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
@@ -19,7 +20,9 @@ internal sealed class ChangeJson : IDisposable
 
     private const string Json = "application/json";
     private const int HeadLength = 160;
-    private const int Segment = 64 << 10;
+
+    /// <summary>More than an event's head, a change's names and numbers, and an envelope take together.</summary>
+    private const int FrameLength = 1024;
 
     private readonly Utf8JsonWriter _json = new(
         Stream.Null, new JsonWriterOptions { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping, SkipValidation = true });
@@ -38,9 +41,17 @@ internal sealed class ChangeJson : IDisposable
         output.Advance(written);
     }
 
+    /// <summary>How long a change can be as JSON at most, in any format.</summary>
+    public static long LongestOf(Row? before, Row? after) =>
+        FrameLength + (AnswerShare.Escaped * (LengthOf(before) + LengthOf(after)));
+
     /// <summary>Writes what a walk stands on, with the versions before and after.</summary>
-    public void WriteChange(IBufferWriter<byte> output, IChangeWalk walk) => WriteChange(
-        output, NameOf(walk.Kind), walk.Table, walk.Key, (walk.ReadBefore(), walk.ReadAfter()), walk.ReadSite());
+    public void WriteChange(IBufferWriter<byte> output, IChangeWalk walk) =>
+        WriteChange(output, walk, (walk.ReadBefore(), walk.ReadAfter()));
+
+    /// <summary>Writes what a walk stands on, with versions that were read from it.</summary>
+    public void WriteChange(IBufferWriter<byte> output, IChangeWalk walk, (Row? Before, Row? After) versions) =>
+        WriteChange(output, NameOf(walk.Kind), walk.Table, walk.Key, versions, walk.ReadSite());
 
     /// <summary>Writes a change from its parts.</summary>
     public void WriteChange(
@@ -77,6 +88,10 @@ internal sealed class ChangeJson : IDisposable
 
     /// <inheritdoc/>
     public void Dispose() => _json.Dispose();
+
+    /// <summary>Debezium's envelope has the key twice for one version.</summary>
+    private static long LengthOf(Row? row) =>
+        row is null ? 0 : (2L * row.Key.Length) + row.Value.Length + (row.ContentType?.Length ?? 0);
 
     private static ReadOnlySpan<byte> NameOf(ChangeOperation operation) => operation switch
     {
@@ -129,7 +144,7 @@ internal sealed class ChangeJson : IDisposable
         _json.WriteStartObject(name);
         if (Utf8.IsValid(row.Value.Span))
         {
-            WriteText(row.Value.Span);
+            ExactJson.WriteText(_json, row.Value.Span);
         }
         else
         {
@@ -138,24 +153,6 @@ internal sealed class ChangeJson : IDisposable
 
         _json.WriteString("contentType"u8, row.ContentType);
         _json.WriteEndObject();
-    }
-
-    /// <summary>A long text goes in segments, since the writer rents six times the length of what it escapes.</summary>
-    private void WriteText(ReadOnlySpan<byte> text)
-    {
-        if (text.Length <= Segment)
-        {
-            _json.WriteString("value"u8, text);
-            return;
-        }
-
-        _json.WritePropertyName("value"u8);
-        for (; text.Length > Segment; text = text[Segment..])
-        {
-            _json.WriteStringValueSegment(text[..Segment], isFinalSegment: false);
-        }
-
-        _json.WriteStringValueSegment(text, isFinalSegment: true);
     }
 
     /// <summary>Whether it may stand in an event as it is: what is not well-formed would break every event around it.</summary>

@@ -21,8 +21,14 @@ internal sealed class DebeziumEvents(ChangeFilter filter, DebeziumJson envelope)
     // The newest change waits: only the last of a transaction gets the cursor, which the next call tells.
     private (long Revision, long Time)? _waiting;
 
+    // Some changes of a transaction are written, and the next one has no room.
+    private bool _isCut;
+
     /// <inheritdoc/>
-    public bool IsInside => _waiting is not null;
+    public bool IsInside => _waiting is not null || _isCut;
+
+    /// <inheritdoc/>
+    public bool LacksRoom => _output.LacksRoom;
 
     /// <inheritdoc/>
     public bool IsFull => _output.Written >= _end;
@@ -33,13 +39,21 @@ internal sealed class DebeziumEvents(ChangeFilter filter, DebeziumJson envelope)
     /// <inheritdoc/>
     public bool Take(IChangeWalk change)
     {
-        if (Shows(change.Table))
+        if (!Shows(change.Table))
         {
-            WriteWaiting(isLast: false);
-            _json.WriteChange(_change, change);
-            _waiting = (change.Revision, change.Time);
+            return !IsFull;
         }
 
+        _isCut = IsInside;
+        WriteWaiting(isLast: false);
+        var (before, after) = (change.ReadBefore(), change.ReadAfter());
+        if (!_output.TakeRoom(ChangeJson.LongestOf(before, after)))
+        {
+            return false;
+        }
+
+        _json.WriteChange(_change, change, (before, after));
+        (_waiting, _isCut, _output.Held) = ((change.Revision, change.Time), false, _change.WrittenCount);
         return !IsFull;
     }
 
@@ -73,7 +87,7 @@ internal sealed class DebeziumEvents(ChangeFilter filter, DebeziumJson envelope)
         (parts.Revision, parts.Milliseconds) = (revision, time / 1000);
         envelope.Write(_output.BeginEvent(isLast ? revision : 0), parts);
         _output.EndEvent();
-        _waiting = null;
+        (_waiting, _output.Held) = (null, 0);
         _change = _change.Capacity > KeptCapacity ? new() : _change;
         _change.ResetWrittenCount();
     }

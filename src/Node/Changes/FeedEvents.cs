@@ -24,15 +24,24 @@ internal sealed class FeedEvents(ChangeFilter filter) : IEventReceiver, IFeedEve
     /// <inheritdoc/>
     public bool IsFull => _output.Written >= _end;
 
+    /// <inheritdoc/>
+    public bool LacksRoom => _output.LacksRoom;
+
     /// <summary>Begins a slice.</summary>
     public void Begin(IFeedOutput output) => (_output, _end) = (output, output.Written + SliceBytes);
 
     /// <inheritdoc/>
-    public void Take(RenderedEvent rendered) => _output.Write(rendered, filter);
+    public bool Take(RenderedEvent rendered) => _output.Write(rendered, filter);
 
     /// <inheritdoc/>
     public bool Take(IChangeWalk change)
     {
+        var (before, after) = (change.ReadBefore(), change.ReadAfter());
+        if (!_output.TakeRoom(ChangeJson.LongestOf(before, after)))
+        {
+            return false;
+        }
+
         if (_open is null)
         {
             _open = _output.BeginEvent(change.Revision);
@@ -43,7 +52,7 @@ internal sealed class FeedEvents(ChangeFilter filter) : IEventReceiver, IFeedEve
             _open.Write(","u8);
         }
 
-        (_json ??= new ChangeJson()).WriteChange(_open, change);
+        (_json ??= new ChangeJson()).WriteChange(_open, change, (before, after));
 
         // Between two events is the better place to stop: only a long one is cut.
         return _output.Written < _end + SliceBytes;

@@ -8,6 +8,9 @@ internal interface IChangeReceiver
     /// <summary>Whether it has enough for one slice. The cursor asks between two transactions.</summary>
     bool IsFull { get; }
 
+    /// <summary>Whether it ended the slice without taking the last change. The next slice begins with that.</summary>
+    bool LacksRoom => false;
+
     /// <summary>Takes the change that a walk stands on. The cursor's filter wants that change.</summary>
     /// <returns>False to end the slice inside this transaction. The next slice goes on behind this change.</returns>
     bool Take(IChangeWalk change);
@@ -22,5 +25,6 @@ internal interface IChangeReceiver
 internal interface IEventReceiver : IChangeReceiver
 {
     /// <summary>Takes a whole transaction.</summary>
-    void Take(RenderedEvent rendered);
+    /// <returns>False when it has no room for it. The next slice begins with this transaction.</returns>
+    bool Take(RenderedEvent rendered);
 }

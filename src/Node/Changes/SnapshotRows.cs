@@ -56,6 +56,13 @@ internal sealed class SnapshotRows(ChangeFilter filter, DebeziumEvents? envelope
             var name = Encoding.UTF8.GetBytes(_tables[_table]);
             foreach (var row in view.Range(_tables[_table], _rest, Revision))
             {
+                if (!output.TakeRoom(ChangeJson.LongestOf(before: null, row)))
+                {
+                    _rest = _rest with { Start = row.Key.ToArray() };
+                    EndEvent(output);
+                    return false;
+                }
+
                 Write(output, name, row);
                 if (output.Written >= end)
                 {

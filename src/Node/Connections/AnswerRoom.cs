@@ -60,6 +60,9 @@ internal sealed class AnswerRoom(long most)
         return false;
     }
 
+    /// <summary>Counts bytes that are in memory already, even if they exceed the room.</summary>
+    public void Take(long bytes) => Interlocked.Add(ref _taken, bytes);
+
     /// <summary>Takes room for the answer to a request, until that request ends.</summary>
     /// <remarks>
     /// The request must await a flush first: in HTTP/2 the server ends it while it still buffers the answer.
@@ -68,7 +71,7 @@ internal sealed class AnswerRoom(long most)
     {
         // One very long answer must not keep all others out.
         bytes = Math.Min(bytes, most / 4);
-        Interlocked.Add(ref _taken, bytes);
+        Take(bytes);
         http.Response.RegisterForDispose(new Share(this, bytes));
     }
 

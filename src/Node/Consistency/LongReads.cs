@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using RaftCluster.Node.Connections;
 
 namespace RaftCluster.Node.Consistency;
 
@@ -22,6 +23,12 @@ internal sealed class LongReads : IDisposable
 
     /// <summary>Whether some read waits for its turn.</summary>
     public bool AnyWaits => _ready.CurrentCount > 0;
+
+    /// <summary>
+    /// The memory for rows that requests hold while they wait for a turn here, or for room for their answer. While it
+    /// is full, no further read of many rows begins.
+    /// </summary>
+    public AnswerRoom Waiting { get; } = new();
 
     /// <summary>Has a read go on, behind those that wait already.</summary>
     public void Enqueue(Action read)
@@ -81,7 +88,7 @@ internal sealed class LongReads : IDisposable
 
 /// <summary>
 /// How long a read has held its thread. Whoever goes through rows asks <see cref="IsOver"/> after each, and awaits
-/// <see cref="GoOnAsync"/> when it is.
+/// <see cref="GoOnAsync(CancellationToken)"/> when it is.
 /// </summary>
 /// <param name="threads">Where it goes on.</param>
 internal sealed class Pace(LongReads threads)
@@ -108,10 +115,13 @@ internal sealed class Pace(LongReads threads)
 
     /// <summary>Goes on when it is this read's turn again.</summary>
     /// <param name="aborted">Cancelled when nobody waits for it any more.</param>
-    public NextTurn GoOnAsync(CancellationToken aborted)
+    public NextTurn GoOnAsync(CancellationToken aborted) => GoOnAsync(held: 0, aborted);
+
+    /// <summary>The same for a read that holds so many bytes of rows meanwhile.</summary>
+    public NextTurn GoOnAsync(long held, CancellationToken aborted)
     {
         aborted.ThrowIfCancellationRequested();
-        return new NextTurn(this);
+        return new NextTurn(this, held);
     }
 
     /// <summary>Gives the thread back when the read has ended: what its connection asks next is not for here.</summary>
@@ -119,19 +129,24 @@ internal sealed class Pace(LongReads threads)
     public ConfiguredTaskAwaitable EndAsync() => Task.CompletedTask.ConfigureAwait(IsLong ? ConfigureAwaitOptions.ForceYielding : ConfigureAwaitOptions.None);
 
     /// <summary>The wait for a turn.</summary>
-    internal readonly struct NextTurn(Pace pace) : ICriticalNotifyCompletion
+    internal readonly struct NextTurn(Pace pace, long held) : ICriticalNotifyCompletion
     {
         public bool IsCompleted => false;
 
         public NextTurn GetAwaiter() => this;
 
-        public void GetResult() => pace._end = Environment.TickCount64 + Turn;
+        public void GetResult()
+        {
+            pace.Threads.Waiting.Return(held);
+            pace._end = Environment.TickCount64 + Turn;
+        }
 
         public void OnCompleted(Action continuation) => UnsafeOnCompleted(continuation);
 
         public void UnsafeOnCompleted(Action continuation)
         {
             pace.IsLong = true;
+            pace.Threads.Waiting.Take(held);
             pace.Threads.Enqueue(continuation);
         }
     }

@@ -146,7 +146,7 @@ internal sealed class BatchItem : Change
                     json,
                     transacted,
                     transacted.Succeeded ? _input.Then : _input.Else,
-                    static table => throw new InvariantException($"no rows of {table} are shown"));
+                    static (_, table, _, _) => throw new InvariantException($"no rows of {table} are shown"));
                 break;
             default:
                 throw new InvariantException($"no answer for {outcome}");

@@ -13,16 +13,30 @@ internal static class ItemWriter
     /// <param name="row">The row.</param>
     /// <param name="form">How its value is shown.</param>
     /// <param name="keysOnly">Without its value.</param>
+    public static void Write(Utf8JsonWriter json, Row row, RowForm form, bool keysOnly) =>
+        WriteShown(json, Show(row, form, keysOnly), form, keysOnly, ttlMs: null, conflicts: 0);
+
+    /// <summary>A row with the value that its item has.</summary>
+    public static Row Show(Row row, RowForm form, bool keysOnly)
+    {
+        var value = keysOnly ? default : form.ValueOf(row);
+        return value.Equals(row.Value) ? row : row with { Value = value };
+    }
+
+    /// <summary>Writes what <see cref="Show"/> made of a row.</summary>
+    /// <param name="json">Where to.</param>
+    /// <param name="row">The row.</param>
+    /// <param name="form">How its value is shown.</param>
+    /// <param name="keysOnly">Without its value.</param>
     /// <param name="ttlMs">The time that is left; null for a row that stays.</param>
     /// <param name="conflicts">How many other versions are open.</param>
-    public static void Write(
-        Utf8JsonWriter json, Row row, RowForm form, bool keysOnly, long? ttlMs = null, int conflicts = 0)
+    public static void WriteShown(Utf8JsonWriter json, Row row, RowForm form, bool keysOnly, long? ttlMs, int conflicts)
     {
         json.WriteStartObject();
         ExactJson.WriteKey(json, row.Key.Span);
         if (!keysOnly)
         {
-            WriteValue(json, form.ValueOf(row).Span, form.IsJson);
+            WriteValue(json, row.Value.Span, form.IsJson);
             json.WriteString("contentType"u8, row.ContentType);
         }
 
@@ -58,7 +72,7 @@ internal static class ItemWriter
         }
         else if (Utf8.IsValid(value))
         {
-            json.WriteString("value"u8, value);
+            ExactJson.WriteText(json, value);
         }
         else
         {

@@ -33,7 +33,7 @@ internal sealed class RangeScan(RangeQuery asked, RowsQuery read)
     /// <returns>Why the rows can't be read; null when they can.</returns>
     public Problem? Begin(RequestContext request, IRowReader view)
     {
-        if ((read.CheckHistory(view) ?? Bind(request, view)) is { } refused)
+        if ((read.CheckHistory(view) ?? Bind(request, view) ?? Refusals.OfWaitingRows(request.Node)) is { } refused)
         {
             return refused;
         }
@@ -78,7 +78,7 @@ internal sealed class RangeScan(RangeQuery asked, RowsQuery read)
                 {
                     if (pace.IsOver)
                     {
-                        await pace.GoOnAsync(request.Aborted);
+                        await pace.GoOnAsync(row.Key.Length + row.Value.Length, request.Aborted);
                     }
 
                     count += IsMeant(row) ? 1 : 0;
@@ -101,7 +101,7 @@ internal sealed class RangeScan(RangeQuery asked, RowsQuery read)
         {
             if (pace.IsOver)
             {
-                await pace.GoOnAsync(request.Aborted);
+                await pace.GoOnAsync(row.Key.Length + row.Value.Length, request.Aborted);
             }
 
             if (!IsMeant(row))
@@ -129,7 +129,7 @@ internal sealed class RangeScan(RangeQuery asked, RowsQuery read)
         {
             if (pace.IsOver)
             {
-                await pace.GoOnAsync(request.Aborted);
+                await pace.GoOnAsync(row.Key.Length + row.Value.Length, request.Aborted);
             }
 
             read += row.Key.Length + row.Value.Length;
@@ -139,9 +139,16 @@ internal sealed class RangeScan(RangeQuery asked, RowsQuery read)
                 return slice with { LastKey = last.ToArray(), HasMore = true, IsEnd = true };
             }
 
+            if (isMeant && !rows.Write(row))
+            {
+                var rest = _query.Descending
+                    ? slice.Range with { End = (byte[])[.. row.Key.Span, 0] }
+                    : slice.Range with { Start = row.Key.ToArray() };
+                return new Slice(rest, left, last.ToArray(), HasMore: false, IsEnd: false);
+            }
+
             if (isMeant)
             {
-                rows.Write(row);
                 last = row.Key;
                 left--;
             }

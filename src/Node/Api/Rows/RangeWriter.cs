@@ -1,12 +1,14 @@
 using System.Buffers;
 using System.Text.Json;
+using RaftCluster.Node.Connections;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
 /// <summary>Writes rows as one JSON object with a list, or as one object a line.</summary>
-internal sealed class RangeWriter(IBufferWriter<byte> output, bool lines, bool keysOnly, RowForm form) : IDisposable
+internal sealed class RangeWriter(
+    IBufferWriter<byte> output, bool lines, bool keysOnly, RowForm form, AnswerShare? share = null) : IDisposable
 {
     /// <summary>About what a row takes in a list beside its key and value.</summary>
     private const int ItemBytes = 100;
@@ -14,10 +16,12 @@ internal sealed class RangeWriter(IBufferWriter<byte> output, bool lines, bool k
     private readonly Utf8JsonWriter _json = new(output, JsonText.Options);
 
     private long _flushed;
+    private long _sliceStart;
 
     // From the first row with a lease on, rows wait here, so that one question finds the times of all their leases.
     private List<Row>? _held;
     private long _heldBytes;
+    private long _heldRoom;
 
     /// <summary>How many bytes were written.</summary>
     public long Written => _flushed + _json.BytesCommitted + _json.BytesPending + _heldBytes;
@@ -39,16 +43,28 @@ internal sealed class RangeWriter(IBufferWriter<byte> output, bool lines, bool k
     /// <summary>
     /// Writes one row, with the time that is left if it expires. A row with a lease waits for that time.
     /// </summary>
-    public void Write(Row row, long? ttlMs = null, int conflicts = 0)
+    /// <returns>False when the slice must end before this row, for lack of room.</returns>
+    public bool Write(Row row, long? ttlMs = null, int conflicts = 0)
     {
+        // The table's defaults can make a short row long.
+        row = ItemWriter.Show(row, form, keysOnly);
+        var longest = (AnswerShare.Escaped * (ItemBytes + row.Key.Length + (row.ContentType?.Length ?? 0L)))
+            + ((form.IsJson ? 1L : AnswerShare.Escaped) * row.Value.Length);
+        if (share?.TryAdd(Written - _sliceStart - _heldBytes + _heldRoom, longest) == false)
+        {
+            return false;
+        }
+
         if (row.Lease == 0 && _held is null)
         {
             WriteNow(row, ttlMs, conflicts);
-            return;
+            return true;
         }
 
         (_held ??= []).Add(row);
         _heldBytes += row.Key.Length + row.Value.Length + ItemBytes;
+        _heldRoom += longest;
+        return true;
     }
 
     /// <summary>Writes the rows that wait.</summary>
@@ -60,7 +76,7 @@ internal sealed class RangeWriter(IBufferWriter<byte> output, bool lines, bool k
             WriteNow(row, times.TryGetValue(row.Lease, out var left) ? left : null);
         }
 
-        (_held, _heldBytes) = (null, 0);
+        (_held, _heldBytes, _heldRoom) = (null, 0, 0);
     }
 
     /// <summary>Ends the answer.</summary>
@@ -77,15 +93,19 @@ internal sealed class RangeWriter(IBufferWriter<byte> output, bool lines, bool k
         _json.Flush();
     }
 
-    /// <summary>Hands what was written to the output.</summary>
-    public void Flush() => _json.Flush();
+    /// <summary>Ends a slice, and hands it to the output.</summary>
+    public void Flush()
+    {
+        _json.Flush();
+        _sliceStart = Written;
+    }
 
     /// <inheritdoc/>
     public void Dispose() => _json.Dispose();
 
     private void WriteNow(Row row, long? ttlMs, int conflicts = 0)
     {
-        ItemWriter.Write(_json, row, form, keysOnly, ttlMs, conflicts);
+        ItemWriter.WriteShown(_json, row, form, keysOnly, ttlMs, conflicts);
         if (lines)
         {
             EndLine();

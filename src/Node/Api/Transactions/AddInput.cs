@@ -43,7 +43,7 @@ internal sealed class AddInput(OperationHead head, Operation.Add stated) : Opera
     }
 
     /// <inheritdoc/>
-    public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, Func<string, RowForm> formOf)
+    public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, RowOutput rows)
     {
         var added = (OperationResult.Added)result;
         json.WritePropertyName("value");

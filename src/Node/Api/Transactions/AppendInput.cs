@@ -31,6 +31,6 @@ internal sealed class AppendInput(OperationHead head, Operation.Append stated) :
     }
 
     /// <inheritdoc/>
-    public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, Func<string, RowForm> formOf) =>
+    public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, RowOutput rows) =>
         WriteVersion(json, revision, ((OperationResult.Written)result).Version);
 }

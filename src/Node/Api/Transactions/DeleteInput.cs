@@ -1,5 +1,4 @@
 using System.Text.Json;
-using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
@@ -15,6 +14,6 @@ internal sealed class DeleteInput(OperationHead head, Operation.Delete stated) :
         new(head, new Operation.Delete(head.Table, reader.RequiredKey(head.Table)));
 
     /// <inheritdoc/>
-    public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, Func<string, RowForm> formOf) =>
+    public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, RowOutput rows) =>
         json.WriteBoolean("deleted", ((OperationResult.Deleted)result).Existed);
 }

@@ -1,5 +1,4 @@
 using System.Text.Json;
-using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
@@ -24,6 +23,6 @@ internal sealed class DeleteRangeInput(OperationHead head, Operation.DeleteRange
     }
 
     /// <inheritdoc/>
-    public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, Func<string, RowForm> formOf) =>
+    public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, RowOutput rows) =>
         json.WriteNumber("deleted", ((OperationResult.RangeDeleted)result).Count);
 }

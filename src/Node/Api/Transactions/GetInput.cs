@@ -1,5 +1,4 @@
 using System.Text.Json;
-using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
@@ -15,12 +14,12 @@ internal sealed class GetInput(OperationHead head, Operation.Get stated) : Opera
         new(head, new Operation.Get(head.Table, reader.RequiredKey(head.Table)));
 
     /// <inheritdoc/>
-    public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, Func<string, RowForm> formOf)
+    public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, RowOutput rows)
     {
         json.WritePropertyName("row");
         if (((OperationResult.Got)result).Row is { } row)
         {
-            ItemWriter.Write(json, row, formOf(Table), keysOnly: false);
+            rows(json, Table, [row], keysOnly: false);
         }
         else
         {

@@ -23,7 +23,7 @@ internal sealed class MergePatchInput(OperationHead head, Operation.Patch stated
     }
 
     /// <inheritdoc/>
-    public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, Func<string, RowForm> formOf)
+    public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, RowOutput rows)
     {
         var patched = (OperationResult.Patched)result;
         json.WriteBoolean("found", patched.Found);

@@ -63,8 +63,8 @@ internal abstract class OperationInput(OperationHead head)
     /// <param name="json">Where they go.</param>
     /// <param name="result">What it did.</param>
     /// <param name="revision">The revision of its transaction.</param>
-    /// <param name="formOf">How a table's rows are shown.</param>
-    public abstract void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, Func<string, RowForm> formOf);
+    /// <param name="rows">Writes the rows that it read.</param>
+    public abstract void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, RowOutput rows);
 
     protected static void WriteVersion(Utf8JsonWriter json, long revision, long version)
     {

@@ -63,7 +63,7 @@ internal sealed class PutInput(OperationHead head, Operation.Put stated, JsonEle
     }
 
     /// <inheritdoc/>
-    public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, Func<string, RowForm> formOf)
+    public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, RowOutput rows)
     {
         var written = (OperationResult.Written)result;
         WriteVersion(json, revision, written.Version);

@@ -1,5 +1,4 @@
 using System.Text.Json;
-using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
@@ -26,18 +25,13 @@ internal sealed class RangeInput(OperationHead head, Operation.Range stated) : O
     }
 
     /// <inheritdoc/>
-    public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, Func<string, RowForm> formOf)
+    public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, RowOutput rows)
     {
         var ranged = (OperationResult.Ranged)result;
         if (!stated.CountOnly)
         {
-            var form = formOf(stated.Table);
             json.WriteStartArray("items");
-            foreach (var row in ranged.Rows)
-            {
-                ItemWriter.Write(json, row, form, stated.KeysOnly);
-            }
-
+            rows(json, stated.Table, ranged.Rows.AsSpan(), stated.KeysOnly);
             json.WriteEndArray();
         }
 

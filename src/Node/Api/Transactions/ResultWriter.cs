@@ -5,28 +5,32 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
+/// <summary>Writes rows of a table as the next values.</summary>
+internal delegate void RowOutput(Utf8JsonWriter json, string table, ReadOnlySpan<Row> rows, bool keysOnly);
+
 /// <summary>Writes what a transaction did.</summary>
 internal static class ResultWriter
 {
     /// <summary>The answer.</summary>
     /// <param name="transacted">What was done.</param>
     /// <param name="operations">The operations of the branch that was taken.</param>
-    /// <param name="formOf">How a table's rows are shown.</param>
+    /// <param name="rows">Writes the rows that were read.</param>
     public static byte[] Show(
-        Outcome.Transacted transacted, ImmutableArray<OperationInput> operations, Func<string, RowForm> formOf) => JsonText.Write(json =>
-    {
-        json.WriteStartObject();
-        WriteAll(json, transacted, operations, formOf);
-        json.WriteEndObject();
-    });
+        Outcome.Transacted transacted, ImmutableArray<OperationInput> operations, RowOutput rows) =>
+        JsonText.Write(json =>
+        {
+            json.WriteStartObject();
+            WriteAll(json, transacted, operations, rows);
+            json.WriteEndObject();
+        });
 
     /// <summary>The members of the answer.</summary>
     /// <param name="json">Where they go.</param>
     /// <param name="transacted">What was done.</param>
     /// <param name="operations">The operations of the branch that was taken.</param>
-    /// <param name="formOf">How a table's rows are shown.</param>
+    /// <param name="rows">Writes the rows that were read.</param>
     public static void WriteAll(
-        Utf8JsonWriter json, Outcome.Transacted transacted, ImmutableArray<OperationInput> operations, Func<string, RowForm> formOf)
+        Utf8JsonWriter json, Outcome.Transacted transacted, ImmutableArray<OperationInput> operations, RowOutput rows)
     {
         Invariant.Holds(transacted.Results.Length == operations.Length, "each operation has its result");
         json.WriteBoolean("succeeded", transacted.Succeeded);
@@ -36,7 +40,7 @@ internal static class ResultWriter
         {
             json.WriteStartObject();
             json.WriteString("op", operations[at].Head.Form.Name);
-            operations[at].WriteResult(json, transacted.Results[at], transacted.Revision, formOf);
+            operations[at].WriteResult(json, transacted.Results[at], transacted.Revision, rows);
             json.WriteEndObject();
         }
 
@@ -53,6 +57,8 @@ internal static class ResultWriter
             json.WriteNumber("revision", transacted.Revision);
         }
 
-        operation.WriteResult(json, result, transacted.Revision, static table => throw new InvariantException($"no rows of {table} are shown"));
+        operation.WriteResult(
+            json, result, transacted.Revision,
+            static (_, table, _, _) => throw new InvariantException($"no rows of {table} are shown"));
     }
 }

@@ -51,6 +51,9 @@ internal sealed record TransactionInput(
     /// <summary>Whether it changes nothing, whatever its conditions come to.</summary>
     public bool OnlyReads => Then.All(operation => operation.IsRead) && Else.All(operation => operation.IsRead);
 
+    /// <summary>Whether its answer may hold rows.</summary>
+    public bool HasReads => Then.Any(static read => read.IsRead) || Else.Any(static read => read.IsRead);
+
     /// <summary>The keys that it may read or write, whatever its conditions come to.</summary>
     public IEnumerable<TouchedKeys> Touches() => If.Select(condition => TouchedKeys.Row(condition.Table, condition.Key, writes: false))
         .Concat(Then.Concat(Else).SelectMany(operation => operation.Stated.Touches()));

@@ -34,7 +34,8 @@ internal static class TransactionQuery
     /// <summary>Does it, and lets others go first when it takes long.</summary>
     public static async ValueTask<Result> RunAsync(RequestContext request, TransactionInput input, IRowReader view, Pace pace)
     {
-        if (TransactionWrite.Bind(request, input, view, out var transaction) is { } problem)
+        var unbound = TransactionWrite.Bind(request, input, view, out var transaction);
+        if ((unbound ?? Refusals.OfWaitingRows(request.Node)) is { } problem)
         {
             return new Result.Refused(problem);
         }
@@ -44,7 +45,7 @@ internal static class TransactionQuery
         {
             if (pace.IsLate)
             {
-                await pace.GoOnAsync(request.Aborted);
+                await pace.GoOnAsync(read.Bytes, request.Aborted);
             }
         }
 

@@ -10,16 +10,24 @@ internal static class TransactionResults
     /// <param name="node">The node.</param>
     /// <param name="result">What the transaction did.</param>
     /// <param name="view">The view that it was read from; null when it went through the log.</param>
-    public static ReadOnlySpan<byte> Show(NodeServices node, Result.Transacted result, IRowReader? view)
+    public static AnswerRows Show(NodeServices node, Result.Transacted result, IRowReader? view)
     {
         using var newest = view is null ? node.Store.Read() : null;
         var (rows, (input, outcome)) = (view ?? newest!, result);
         // What went through the log is answered by the leader, which counts the times itself.
         var leaseTimes = result.LeaseTimes
             ?? (LeasesOf(outcome) is { } leases ? LeaseTimes.OfLeader(node, leases, outcome.Revision) : null);
-        return ResultWriter.Show(
-            outcome, outcome.Succeeded ? input.Then : input.Else,
-            table => FormOf(node.Definitions, rows, table, outcome.Revision, leaseTimes));
+        var answer = new AnswerRows();
+        var operations = outcome.Succeeded ? input.Then : input.Else;
+        answer.Frame = ResultWriter.Show(outcome, operations, (json, table, read, keysOnly) =>
+        {
+            var form = FormOf(node.Definitions, rows, table, outcome.Revision, leaseTimes);
+            foreach (var row in read)
+            {
+                answer.Add(json, row, form, keysOnly);
+            }
+        });
+        return answer;
     }
 
     /// <summary>The leases of the rows that it read; null for none.</summary>

@@ -94,7 +94,7 @@ internal static class RangeAnswer
 
             if (pace.IsOver)
             {
-                await pace.GoOnAsync(call.Aborted);
+                await pace.GoOnAsync(row.Key.Length + row.Value.Length, call.Aborted);
             }
         }
 

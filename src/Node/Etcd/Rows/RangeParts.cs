@@ -19,7 +19,7 @@ internal sealed class RangeParts : IDisposable
     private readonly RangeRequest _request;
     private readonly KeyRange _keys;
     private readonly long _revision;
-    private readonly IEnumerator<Row> _walk;
+    private IEnumerator<Row> _walk;
     private long _seen;
     private long _shown;
 
@@ -58,6 +58,9 @@ internal sealed class RangeParts : IDisposable
                 var row = RangeAnswer.Show(_walk.Current, _request.KeysOnly);
                 if (call.Budget.Spend(AnswerBudget.SizeOf(row)) is { } refusal)
                 {
+                    // The refused row is counted nowhere, so it must not stay while the call waits for a thread.
+                    _walk.Dispose();
+                    _walk = Enumerable.Empty<Row>().GetEnumerator();
                     return refusal;
                 }
 
@@ -71,7 +74,7 @@ internal sealed class RangeParts : IDisposable
 
             if (pace.IsOver)
             {
-                await pace.GoOnAsync(call.Aborted);
+                await pace.GoOnAsync(_walk.Current.Key.Length + _walk.Current.Value.Length, call.Aborted);
             }
         }
 

@@ -42,7 +42,7 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
             return size > AnswerBudget.Small && call.Budget.Spend(size) is { } refusal ? refusal : Reply.Of(answer);
         }
 
-        return await ReadManyAsync(call, rows, request, answer);
+        return RefuseMany(call) ?? await ReadManyAsync(call, rows, request, answer);
     }
 
     /// <summary>
@@ -70,12 +70,17 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
         await using var clock = call.Node.Time.CreateTimer(
             _ => stream.AbortIfStalled(EtcdLimits.LongestStall), null, _stallCheck, _stallCheck);
         return RangeAnswer.CheckRevision(rows, request.Revision)
+            ?? RefuseMany(call)
             ?? await ForEachPartAsync(call, rows, request, headers.At(rows.Position.Revision), async part =>
             {
                 await stream.WriteAsync(new RangeStreamResponse { RangeResponse = part });
                 return true;
             });
     }
+
+    /// <summary>Refuses a read of many rows, while those before it hold too many.</summary>
+    public static EtcdStatus? RefuseMany(EtcdCall call) =>
+        call.Node.LongReads.Waiting.IsFull ? EtcdStatus.TooManyRequests : null;
 
     private static EtcdStatus? Check(EtcdCall call, RangeRequest request) =>
         RangeAnswer.Check(request)

@@ -165,7 +165,7 @@ internal sealed class TransactionService(
         var pace = new Pace(api.LongReads);
         await pace.GoOnAsync(call.Aborted);
         var answer = new TxnResponse { Header = headers.At(rows.Position.Revision) };
-        var refusal = await ReadAsync(answer, rows, request, call, pace);
+        var refusal = RangeService.RefuseMany(call) ?? await ReadAsync(answer, rows, request, call, pace);
         await pace.EndAsync();
         return refusal ?? Reply.Of(answer);
     }

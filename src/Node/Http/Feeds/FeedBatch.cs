@@ -1,5 +1,6 @@
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Changes;
+using RaftCluster.Node.Connections;
 
 namespace RaftCluster.Node.Http.Feeds;
 
@@ -40,10 +41,14 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
             }
 
             var isWhole = !feed.IsInside && feed.Next > 0;
-            var isFull = withRows || step is FeedStep.AtEnd or FeedStep.Compacted || writer.Written >= Most;
+            var isFull = withRows || step is FeedStep.AtEnd or FeedStep.Compacted || writer.Written >= Most
+                || writer.LacksRoom;
             if (isWhole && isFull && (withRows || writer.Events > 0))
             {
                 writer.EndBatch(feed.Next);
+
+                // A long batch keeps its room until the reader has taken it.
+                _ = writer.Unsent > AnswerRoom.Tiny && await SendAsync();
                 return;
             }
 
@@ -55,6 +60,7 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
                     return;
                 }
 
+                writer.ReturnRoom();
                 await feed.WaitAsync();
                 if (!call.Route!.StillAdmits(call))
                 {
@@ -62,11 +68,46 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
                     return;
                 }
             }
-            else if (writer.Unsent >= MostUnsent && !await SendAsync())
+            else if (!await GoOnAsync(deadline))
             {
                 return;
             }
         }
+    }
+
+    /// <summary>Sends a part of a long batch, and waits for room if the next event has none.</summary>
+    /// <returns>Whether the batch goes on.</returns>
+    private async ValueTask<bool> GoOnAsync(Deadline deadline)
+    {
+        if (writer.Unsent >= (writer.LacksRoom ? 1 : MostUnsent) && !await SendAsync())
+        {
+            return false;
+        }
+
+        writer.ReturnRoom();
+        if (!writer.LacksRoom)
+        {
+            return true;
+        }
+
+        var hasRoom = await writer.WaitForRoomAsync(_hub, call.Aborted);
+        if (_hub.IsStopping || !call.Route!.StillAdmits(call))
+        {
+            call.Abort();
+            return false;
+        }
+
+        if (hasRoom || writer.Written > 0 || !deadline.IsOver)
+        {
+            return true;
+        }
+
+        await call.RefuseAsync(new Problem(
+            ProblemCode.Overloaded, "events that readers have not taken yet take all the memory for them")
+        {
+            Retryable = true,
+        });
+        return false;
     }
 
     /// <summary>Nothing came; the header says where to go on all the same.</summary>

@@ -71,7 +71,14 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
                 return;
             }
 
-            if (step == FeedStep.AtEnd && !_progressIsDue)
+            writer.ReturnRoom();
+            if (writer.LacksRoom)
+            {
+                // If it falls behind meanwhile, others were slow.
+                _hadToWait = false;
+                await writer.WaitForRoomAsync(_hub, call.Aborted);
+            }
+            else if (step == FeedStep.AtEnd && !_progressIsDue)
             {
                 await feed.WaitAsync();
             }

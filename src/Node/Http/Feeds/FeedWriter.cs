@@ -5,18 +5,26 @@ using System.Text;
 using System.Text.Json;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Changes;
+using RaftCluster.Node.Connections;
 using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http.Feeds;
 
 /// <summary>Writes a feed into an answer's body, in one of its forms.</summary>
-internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark) : IFeedOutput, IBufferWriter<byte>
+internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark, AnswerShare share)
+    : IFeedOutput, IBufferWriter<byte>
 {
     /// <inheritdoc/>
     public long Written { get; private set; }
 
     /// <summary>How much of it was not sent on its way yet.</summary>
     public long Unsent { get; private set; }
+
+    /// <inheritdoc/>
+    public long Held { get; set; }
+
+    /// <inheritdoc/>
+    public bool LacksRoom => share.LacksRoom;
 
     /// <summary>How many events were written.</summary>
     public long Events { get; private set; }
@@ -40,12 +48,28 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark) : 
     }
 
     /// <inheritdoc/>
-    public void Write(RenderedEvent rendered, ChangeFilter filter)
+    public bool TakeRoom(long length) => share.TryAdd(Unsent + Held, length);
+
+    /// <summary>Gives back the room that the slices so far do not fill. Called before a flush, and after it.</summary>
+    public void ReturnRoom() => share.Keep(Unsent + Held);
+
+    /// <summary>Waits for the room that the last slice lacked, as long as a reader waits for a notice.</summary>
+    /// <returns>Whether it came.</returns>
+    public ValueTask<bool> WaitForRoomAsync(ChangeHub hub, CancellationToken cancellation) =>
+        share.WaitAsync(hub.Limits.ProgressInterval, hub.Time, cancellation);
+
+    /// <inheritdoc/>
+    public bool Write(RenderedEvent rendered, ChangeFilter filter)
     {
         var wanted = rendered.CountWanted(filter);
         if (wanted == 0)
         {
-            return;
+            return true;
+        }
+
+        if (!TakeRoom(rendered.Framed.Length))
+        {
+            return false;
         }
 
         var isAll = rendered.IsAll(wanted);
@@ -53,7 +77,7 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark) : 
         {
             Events++;
             this.Write(rendered.Framed);
-            return;
+            return true;
         }
 
         BeginEvent();
@@ -68,6 +92,7 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark) : 
         }
 
         EndEvent();
+        return true;
     }
 
     /// <inheritdoc/>
@@ -129,6 +154,7 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark) : 
     /// <summary>Sends what was written on its way.</summary>
     public ValueTask<FlushResult> FlushAsync()
     {
+        ReturnRoom();
         Unsent = 0;
         return body.FlushAsync();
     }

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Connections;
 
 namespace RaftCluster.Node.Http.Feeds;
 
@@ -41,7 +42,8 @@ internal static class ReadChanges
         {
             using var feed = query.Open(call.Api, revision);
             SetHeaders(call, form, revision);
-            var writer = new FeedWriter(call.Response.BodyWriter, form, hub.Mark)
+            using var share = new AnswerShare(hub.Room);
+            var writer = new FeedWriter(call.Response.BodyWriter, form, hub.Mark, share)
             {
                 HasChangesOnly = query.IsDebezium && form == FeedForm.Lines,
             };

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Connections;
 using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Http.Leases;
 using RaftCluster.StateMachine;
@@ -103,8 +104,8 @@ internal sealed class ReadRange(RangeQuery asked) : RowsRead
             return;
         }
 
-        var body = call.Response.BodyWriter;
-        using var rows = new RangeWriter(body, lines, asked.KeysOnly, scan.Form);
+        using var share = new AnswerShare(call.Api.Answers);
+        using var rows = new RangeWriter(call.Response.BodyWriter, lines, asked.KeysOnly, scan.Form, share);
         rows.Begin(revision);
         var slice = scan.First;
         while (true)
@@ -125,13 +126,12 @@ internal sealed class ReadRange(RangeQuery asked) : RowsRead
             }
 
             rows.Flush();
-            call.TakeRoomForAnswer(body.UnflushedBytes);
             if (slice.IsEnd)
             {
                 break;
             }
 
-            if ((await body.FlushAsync(call.Aborted)).IsCompleted)
+            if (!await SlicedAnswer.SendAsync(call, share))
             {
                 return;
             }
@@ -148,5 +148,6 @@ internal sealed class ReadRange(RangeQuery asked) : RowsRead
 
         rows.End(slice.HasMore ? new PageToken(revision, asked.Hash, slice.LastKey).ToString() : null);
         await pace.EndAsync();
+        await SlicedAnswer.EndAsync(call, share);
     }
 }

@@ -1,3 +1,4 @@
+using System.Buffers;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Connections;
 using RaftCluster.Node.Http.Leaderless;
@@ -9,6 +10,9 @@ namespace RaftCluster.Node.Http.Transactions;
 /// <summary><c>POST /v1/txn</c>: operations that happen together or not at all, in one revision.</summary>
 internal static class Transact
 {
+    /// <summary>A longer answer goes out in slices.</summary>
+    private const int SliceBytes = 256 << 10;
+
     /// <summary>Answers the request.</summary>
     public static async ValueTask AnswerAsync(Call call)
     {
@@ -29,6 +33,7 @@ internal static class Transact
                 problem = Refusals.OfInput(fault);
             }
 
+            problem ??= input!.HasReads ? Refusals.OfWaitingRows(call.Api) : null;
             await (problem is not null ? call.RefuseAsync(problem)
                 : TransactionQuery.IsOne(call, input!) ? TransactionRead.AnswerAsync(call, input!, request!.Body)
                 : CopyTransaction.TableOf(call, input!) is { } table
@@ -42,9 +47,11 @@ internal static class Transact
     /// <param name="result">What it did.</param>
     /// <param name="view">The view that it was read from; null when it went through the log.</param>
     public static ValueTask ShowAsync(Call call, Result.Transacted result, IRowReader? view) =>
-        view is null && call.Api.Answers.IsFull && result.Outcome.Results.Sum(BytesOf) > AnswerRoom.Short
+        view is null && call.Api.Answers.IsFull && BytesOf(result) > AnswerRoom.Short
             ? ShowLaterAsync(call, result)
             : ShowNowAsync(call, result, view);
+
+    private static long BytesOf(Result.Transacted result) => result.Outcome.Results.Sum(BytesOf);
 
     private static long BytesOf(OperationResult result) => result switch
     {
@@ -56,15 +63,69 @@ internal static class Transact
     /// <summary>The transaction is done, so its answer waits for room.</summary>
     private static async ValueTask ShowLaterAsync(Call call, Result.Transacted result)
     {
-        await call.Api.Answers.WaitAsync(call.Aborted);
+        var (waiting, held) = (call.Api.LongReads.Waiting, BytesOf(result));
+        waiting.Take(held);
+        try
+        {
+            await call.Api.Answers.WaitAsync(call.Aborted);
+        }
+        finally
+        {
+            waiting.Return(held);
+        }
+
         await ShowNowAsync(call, result, view: null);
     }
 
+    /// <summary>Needs the view only until it returns.</summary>
     private static ValueTask ShowNowAsync(Call call, Result.Transacted result, IRowReader? view)
     {
-        var body = TransactionResults.Show(call.Api, result, view);
+        var answer = TransactionResults.Show(call.Api, result, view);
         call.SetHeaders(StatusCodes.Status200OK, result.Outcome.Revision);
         call.Response.ContentType = "application/json";
-        return call.EndAsync(body);
+        if (answer.IsEmpty)
+        {
+            return call.EndAsync(answer.Frame);
+        }
+
+        var held = BytesOf(result);
+        if (held > SliceBytes)
+        {
+            return call.RefuseLongAnswer(held) is { } refusal
+                ? call.RefuseAsync(refusal)
+                : SendAsync(call, answer, held);
+        }
+
+        var first = new ArrayBufferWriter<byte>(answer.Frame.Length + (int)held + 256);
+        if (answer.WriteSlice(first, SliceBytes))
+        {
+            return call.EndAsync(first.WrittenSpan);
+        }
+
+        if (call.RefuseLongAnswer(held + first.WrittenCount) is { } overloaded)
+        {
+            return call.RefuseAsync(overloaded);
+        }
+
+        call.Response.BodyWriter.Write(first.WrittenSpan);
+        return SendAsync(call, answer, held);
+    }
+
+    /// <summary>Sends the rest in slices. The answer keeps room for its rows and for its longest slice.</summary>
+    private static async ValueTask SendAsync(Call call, AnswerRows answer, long held)
+    {
+        var body = call.Response.BodyWriter;
+        while (true)
+        {
+            var isLast = answer.WriteSlice(body, SliceBytes);
+            call.TakeRoomForAnswer(held + body.UnflushedBytes);
+            if (isLast || (await body.FlushAsync(call.Aborted)).IsCompleted)
+            {
+                return;
+            }
+
+            // However quickly the client takes the slices, agreement gets this thread in between.
+            await Task.Yield();
+        }
     }
 }

@@ -32,17 +32,23 @@ internal sealed class TransactionRead(TransactionInput input, ReadOnlyMemory<byt
     /// <inheritdoc/>
     public override async ValueTask ShowAsync(Call call, IRowReader view)
     {
+        var pace = new Pace(call.Api.LongReads);
+        ValueTask sending;
         using (view)
         {
-            var pace = new Pace(call.Api.LongReads);
             var result = await TransactionQuery.RunAsync(call, input, view, pace);
             if (result is Result.Transacted read && TransactionResults.LeasesOf(read.Outcome) is { } leases)
             {
                 result = read with { LeaseTimes = await ReadLeases.TimesAsync(call, leases, read.Outcome.Revision) };
             }
 
-            await (result is Result.Transacted transacted ? Transact.ShowAsync(call, transacted, view) : ResultAnswers.ShowAsync(call, result));
-            await pace.EndAsync();
+            sending = result is Result.Transacted transacted
+                ? Transact.ShowAsync(call, transacted, view)
+                : ResultAnswers.ShowAsync(call, result);
         }
+
+        // A client that reads slowly must not hold the view.
+        await sending;
+        await pace.EndAsync();
     }
 }
