@@ -43,6 +43,21 @@ public sealed class SharedModelTests
     }
 
     [Fact]
+    public void Number_that_returns_as_a_sum_counts_once()
+    {
+        using var sites = new Sites();
+        sites.Define("""[{"name":"n","nullable":false,"type":"number"}]""");
+        sites.Put(0, """{"n":7}""", 0, null);
+        sites.Tell(0, 1);
+        sites.Define("""[{"name":"n","nullable":false,"type":"number","merge":"sum","default":100,"earlier":100}]""");
+        sites.Add(0, "n", "1");
+        sites.Add(1, "n", "1");
+        sites.Tell(0, 1);
+
+        Assert.Equal("""{"n":9}""", sites.Get(1).Json);
+    }
+
+    [Fact]
     public void Row_without_columns_costs_what_it_holds()
     {
         using var sites = new Sites();

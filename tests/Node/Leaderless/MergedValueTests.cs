@@ -161,6 +161,46 @@ public sealed class MergedValueTests
         Assert.Equal((Row(1), null), (await copies[1].ValueAsync("deleted"), await copies[1].ValueAsync("expired")));
     }
 
+    [Theory]
+    [InlineData("number", "7", "sum", "10", "8", "8", "9")]
+    [InlineData("sum", "7", "sum", "10", "8", "8", "9")]
+    [InlineData("string", "\"old\"", "sum", "10", "11", "11", "12")]
+    [InlineData("array", "[1,2]", "set", "[9]", "[1,2,3]", "[2,4]", "[2,3,4]")]
+    [InlineData("map", """{"a":1}""", "set", "[9]", "[3,9]", "[9]", "[3,9]")]
+    [InlineData("object", """{"a":1,"b":1}""", "map", "{}", """{"a":2,"b":1}""", """{"a":1}""", """{"a":2}""")]
+    [InlineData("sum", "7", "number", "10", "8", "7", "8")]
+    [InlineData("set", "[1]", "array", "[]", "[1]", "[1]", "[1]")]
+    public async Task Column_that_returns_with_another_rule_goes_on_as_shown(
+        string before, string old, string after, string earlier, string one, string other, string merged)
+    {
+        await using var copies = Start(2, mayBranch: true, Column(before, "null"));
+        await copies[1].PutAsync("a", $$"""{"x":{{old}}}""", _all);
+        copies.Define(Definition(Column(after, earlier)));
+
+        copies[2].IsAway = true;
+        foreach (var (node, value) in copies.Nodes.Zip([one, other]))
+        {
+            var read = Assert.IsType<RowOutcome.Found>(await node.GetAsync("a", _alone));
+            await node.PutAsync("a", $$"""{"x":{{value}}}""", _alone, context: read.Context);
+        }
+
+        copies[2].IsAway = false;
+        Assert.Equal($$"""{"x":{{merged}}}""", await copies[1].ValueAsync("a", _all));
+
+        static string Column(string kind, string earlier)
+        {
+            var type = kind switch
+            {
+                "sum" => "\"number\",\"merge\":\"sum\"",
+                "set" => "\"array\",\"merge\":\"set\"",
+                "map" => "\"object\",\"merge\":\"map\"",
+                _ => $"\"{kind}\"",
+            };
+            var added = earlier == "null" ? "" : $",\"default\":{earlier},\"earlier\":{earlier}";
+            return $$"""{"name":"x","nullable":false,"type":{{type}}{{added}}}""";
+        }
+    }
+
     private static string Definition(params string[] columns) =>
         $$"""{"key":"given","leaderless":{},"conflicts":"merge","columns":[{{string.Join(',', columns)}}]}""";
 

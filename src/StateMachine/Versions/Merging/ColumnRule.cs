@@ -35,6 +35,15 @@ public static class ColumnRules
         _ => ColumnRule.Newest,
     };
 
+    /// <summary>Whether a value, as JSON, is of the type that the rule's columns have.</summary>
+    internal static bool Takes(this ColumnRule rule, ReadOnlySpan<byte> json) => rule switch
+    {
+        ColumnRule.Sum => json is [(byte)'-' or (>= (byte)'0' and <= (byte)'9'), ..],
+        ColumnRule.Set => json is [(byte)'[', ..],
+        ColumnRule.Map => json is [(byte)'{', ..],
+        _ => true,
+    };
+
     /// <summary>Reads a rule's name.</summary>
     public static bool TryParse(string? name, out ColumnRule rule)
     {

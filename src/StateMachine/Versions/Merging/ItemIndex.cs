@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Text.Json;
 
 namespace RaftCluster.StateMachine.Versions.Merging;
 
@@ -31,6 +32,15 @@ internal sealed class ItemIndex
 
     /// <summary>All items.</summary>
     public IReadOnlyDictionary<string, Item> All => _items;
+
+    /// <summary>The elements of an array, or the members of an object.</summary>
+    public static IEnumerable<(string Identity, string Text, ReadOnlyMemory<byte> Says)> ItemsOf(JsonElement value) =>
+        value.ValueKind == JsonValueKind.Array
+            ? value.EnumerateArray().Select(
+                static one => (JsonIdentity.Of(one), one.GetRawText(), ReadOnlyMemory<byte>.Empty))
+            : value.EnumerateObject().Select(static one => (Name: JsonIdentity.Quote(one.Name), one.Value))
+                .Select(static one =>
+                    (one.Name, one.Name, (ReadOnlyMemory<byte>)JsonIdentity.BytesOf(one.Value).ToArray()));
 
     /// <summary>An item; null when it is not there.</summary>
     public Item? Find(string identity) => _items.GetValueOrDefault(identity);

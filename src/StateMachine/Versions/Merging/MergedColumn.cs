@@ -18,13 +18,14 @@ internal abstract record MergedColumn
     internal abstract int Rank { get; }
 
     /// <summary>
-    /// What a row shows in a column: its value, or what the table shows for one that the row lacks; null for nothing.
+    /// What a row shows in a column: its value, or what the table shows where the row has none that fits; null for
+    /// nothing.
     /// </summary>
     public static ReadOnlyMemory<byte>? Shown(
         IReadOnlyDictionary<string, MergedColumn> columns, IReadOnlyDictionary<string, ColumnForm> forms, string name)
     {
         var value = columns.GetValueOrDefault(name)?.Value;
-        if (value is not null || !forms.TryGetValue(name, out var form))
+        if (!forms.TryGetValue(name, out var form) || (value is { } json && form.Rule.Takes(json.Span)))
         {
             return value;
         }

@@ -35,6 +35,10 @@ public sealed class MergedEdit
         {
             TakeBackRemoved();
         }
+        else
+        {
+            TakeOverReturned();
+        }
     }
 
     /// <summary>
@@ -170,14 +174,6 @@ public sealed class MergedEdit
     private static Stamp SeedOf(string column) =>
         Stamp.At(BeforeWrites, XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(column)));
 
-    private static IEnumerable<(string Identity, string Text, ReadOnlyMemory<byte> Says)> ItemsOf(JsonElement value) =>
-        value.ValueKind == JsonValueKind.Array
-            ? value.EnumerateArray().Select(
-                static one => (JsonIdentity.Of(one), one.GetRawText(), ReadOnlyMemory<byte>.Empty))
-            : value.EnumerateObject().Select(static one => (Name: JsonIdentity.Quote(one.Name), one.Value))
-                .Select(static one =>
-                    (one.Name, one.Name, (ReadOnlyMemory<byte>)JsonIdentity.BytesOf(one.Value).ToArray()));
-
     private static byte[] Patched(ReadOnlyMemory<byte>? value, JsonElement patch)
     {
         if (patch.ValueKind != JsonValueKind.Object)
@@ -222,6 +218,27 @@ public sealed class MergedEdit
         }
     }
 
+    /// <summary>
+    /// It goes through all columns, also those that the write leaves alone: of two forms that meet, one is lost.
+    /// </summary>
+    private void TakeOverReturned()
+    {
+        foreach (var (name, column) in _row.Columns)
+        {
+            if (!_forms.TryGetValue(name, out var form) || column.IsKeptBy(form.Rule))
+            {
+                continue;
+            }
+
+            _columns.Remove(name);
+            if (column.As(form.Rule, SeedOf(name)) is { } taken)
+            {
+                _columns[name] = taken;
+                _seen = taken is MergedColumn.Latest ? _seen.With(SeedOf(name)) : _seen;
+            }
+        }
+    }
+
     private ColumnRule RuleOf(string name) => _forms.GetValueOrDefault(name).Rule;
 
     private ReadOnlyMemory<byte>? Shown(string name) => MergedColumn.Shown(_columns, _forms, name);
@@ -247,7 +264,7 @@ public sealed class MergedEdit
         {
             _seen = _seen.With(SeedOf(name));
             using var value = JsonIdentity.Parse(earlier);
-            foreach (var (identity, text, says) in ItemsOf(value.RootElement))
+            foreach (var (identity, text, says) in ItemIndex.ItemsOf(value.RootElement))
             {
                 items.Set(identity, text, SeedOf(name), says);
             }
@@ -299,7 +316,7 @@ public sealed class MergedEdit
     private void SetItems(string name, JsonElement value, ReadContext? read)
     {
         var (items, stated) = (Open(name), new HashSet<string>(StringComparer.Ordinal));
-        foreach (var (identity, text, says) in ItemsOf(value))
+        foreach (var (identity, text, says) in ItemIndex.ItemsOf(value))
         {
             stated.Add(identity);
             var isSame = read?.Has(name, identity, says.IsEmpty ? "" : JsonIdentity.Of(says))
