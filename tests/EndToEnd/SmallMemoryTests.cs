@@ -64,6 +64,24 @@ public sealed class SmallMemoryTests : ClusterTests
         static string UrlsOf(TestCluster site) => $$"""{"urls":["{{site.Nodes[0].Settings.Url}}"]}""";
     }
 
+    [Fact]
+    public async Task List_of_a_placed_table_stays_within_the_memory()
+    {
+        await LimitMemoryAsync(Cluster);
+        await SendAsync(HttpMethod.Put, "/v1/tables/t", """{"leaderless":{"n":1}}""");
+        var value = $$"""{"a":"{{new string('v', (4 << 20) - 8)}}"}""";
+        for (var row = 0; row < Rows; row++)
+        {
+            await SendAsync(HttpMethod.Put, $"/v1/tables/t/rows/{row}", value);
+        }
+
+        var list = await SendAsync(HttpMethod.Get, "/v1/tables/t/rows?limit=2");
+
+        Assert.Equal(
+            ["0", "1"], list.Json.GetProperty("items").EnumerateArray().Select(row => $"{row.GetProperty("key")}"));
+        AssertWithinMemory(Cluster);
+    }
+
     private static async Task LimitMemoryAsync(TestCluster cluster)
     {
         await cluster.Nodes[0].StopAsync();

@@ -2,6 +2,7 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Routing;
 using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Leaderless;
 
@@ -169,6 +170,7 @@ internal sealed class HolderQueue
 
         // The next frame goes out before this one's callers are woken.
         Send(Finish(taken, answers));
+        MemoryReturn.AfterRecord(answers?.Sum(static answer => (long)answer.Record.Length) ?? 0);
         for (var at = 0; at < taken.Count; at++)
         {
             if (answers is not null && answers[at].IsRefused(CopyRefusal.TableGone))

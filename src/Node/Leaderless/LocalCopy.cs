@@ -66,9 +66,10 @@ internal sealed partial class LocalCopy : IAsyncDisposable
         CopyStore? store = null;
         try
         {
+            var cache = Math.Min(64 << 20, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 16);
             store = CopyStore.Open(
                 Path.Combine(folder, "rows"),
-                new RowStoreOptions { BlockCacheBytes = 64 << 20, WriteBufferBytes = 16 << 20, BackgroundJobs = 1 });
+                new RowStoreOptions { BlockCacheBytes = cache, WriteBufferBytes = 16 << 20, BackgroundJobs = 1 });
             Replay(folder, log, store);
             var copy = new LocalCopy(log, store, failed);
             copy.Begin();

@@ -6,7 +6,7 @@ namespace RaftCluster.StateMachine.Storage;
 /// Gives the system back what entries have left. The garbage collector would wait until the heap is full, and in a
 /// container a full heap leaves RocksDB too little. The heap is the process's, whichever store has filled it.
 /// </summary>
-internal static class MemoryReturn
+public static class MemoryReturn
 {
     /// <summary>Flushes and merges leave holes of several times the bytes that entries write.</summary>
     private const long BytesOfTrim = 16 << 20;
@@ -18,6 +18,9 @@ internal static class MemoryReturn
 
     private static readonly long _muchGarbage = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 8;
 
+    private static readonly Lock _collecting = new();
+
+    private static long _heapLeft;
     private static long _garbage;
     private static long _untrimmed;
     private static long _largeObjectsLeft;
@@ -27,7 +30,7 @@ internal static class MemoryReturn
     /// <summary>An entry was applied.</summary>
     /// <param name="length">Its length.</param>
     /// <param name="allocated">The bytes that applying it has allocated.</param>
-    public static void After(int length, long allocated)
+    internal static void After(int length, long allocated)
     {
         if (allocated > _muchGarbage / 8 && Interlocked.Add(ref _garbage, allocated) > _muchGarbage)
         {
@@ -41,6 +44,30 @@ internal static class MemoryReturn
         else if (Interlocked.Add(ref _untrimmed, length + allocated) > BytesOfTrim)
         {
             Trim();
+        }
+    }
+
+    /// <summary>
+    /// A record of a table without a leader was read, written or received. Many threads leave their arrays behind, so
+    /// this goes by how far the heap has grown.
+    /// </summary>
+    /// <param name="length">Its length.</param>
+    public static void AfterRecord(long length)
+    {
+        if (length <= LongEntry || !NativeHeap.IsShort)
+        {
+            return;
+        }
+
+        lock (_collecting)
+        {
+            var heap = GC.GetTotalMemory(forceFullCollection: false);
+            _heapLeft = Math.Min(_heapLeft, heap);
+            if (heap > _heapLeft + (2 * _muchGarbage))
+            {
+                Collect();
+                _heapLeft = GC.GetTotalMemory(forceFullCollection: false);
+            }
         }
     }
 

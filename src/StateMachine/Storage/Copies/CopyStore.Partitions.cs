@@ -19,33 +19,42 @@ public sealed partial class CopyStore
     public IReadOnlyList<KeptRow> ReadByKey(
         (byte[] From, byte[] To)[] ranges, int most, long mostBytes, bool descending)
     {
-        var (read, walks) = (new List<KeptRow>(), new List<CopyWalk>());
-        var standing = new PriorityQueue<CopyWalk, byte[]>(descending ? _descending : _ascending);
+        var read = new List<KeptRow>();
+        var standing = new PriorityQueue<int, byte[]>(descending ? _descending : _ascending);
         Enter();
         try
         {
-            foreach (var (from, to) in ranges)
+            // A walk holds a block of each file, with whole records. So one walk serves all partitions.
+            using var walk = new CopyWalk(_folder, _rocks.Handle, _rocks.Families[Rows], from: [0], to: [0]);
+            for (var at = 0; at < ranges.Length; at++)
             {
-                walks.Add(new CopyWalk(_folder, _rocks.Handle, _rocks.Families[Rows], from, to));
-                if (walks[^1].Begin(descending))
+                walk.Bound(ranges[at].From, ranges[at].To);
+                if (walk.Begin(descending))
                 {
-                    standing.Enqueue(walks[^1], walks[^1].Key.ToArray());
+                    standing.Enqueue(at, walk.Key.ToArray());
                 }
             }
 
-            while (read.Count < most && mostBytes > 0 && standing.TryDequeue(out var walk, out var place))
+            var last = -1;
+            while (read.Count < most && mostBytes > 0 && standing.TryDequeue(out var at, out var place))
             {
-                read.Add(new KeptRow(place, walk.Value.ToArray()));
+                if (at != last)
+                {
+                    walk.Bound(descending ? ranges[at].From : place, descending ? [.. place, 0] : ranges[at].To);
+                    Invariant.Holds(walk.Begin(descending), "a walk finds a record again");
+                    last = at;
+                }
+
+                read.Add(new KeptRow(place, Copy(walk.Value)));
                 mostBytes -= place.Length + read[^1].Record.Length;
                 if (walk.Move(descending))
                 {
-                    standing.Enqueue(walk, walk.Key.ToArray());
+                    standing.Enqueue(at, walk.Key.ToArray());
                 }
             }
         }
         finally
         {
-            walks.ForEach(walk => walk.Dispose());
             Leave();
         }
 

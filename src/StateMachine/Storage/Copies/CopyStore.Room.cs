@@ -74,7 +74,7 @@ public sealed unsafe partial class CopyStore
     private (long Bytes, long Rows) Measure(long most, CancellationToken stop)
     {
         var (bytes, rows) = (0L, 0L);
-        using var walk = new CopyWalk(_folder, _rocks.Handle, _rocks.Families[Rows], [], []);
+        using var walk = new CopyWalk(_folder, _rocks.Handle, _rocks.Families[Rows], [], [], isLong: true);
         for (var stands = walk.Begin(atEnd: false); stands && bytes < most; stands = walk.Move(back: false))
         {
             stop.ThrowIfCancellationRequested();

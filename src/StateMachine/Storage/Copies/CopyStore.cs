@@ -106,6 +106,8 @@ public sealed unsafe partial class CopyStore : IDisposable
             _batch.Clear();
             Leave();
         }
+
+        MemoryReturn.AfterRecord(entry.Length);
     }
 
     /// <summary>The record of a row; null when nothing is known of it.</summary>
@@ -172,7 +174,7 @@ public sealed unsafe partial class CopyStore : IDisposable
             using var walk = new CopyWalk(_folder, _rocks.Handle, _rocks.Families[Rows], from, to);
             for (var stands = walk.Begin(descending); stands && read.Count < most && (mostBytes > 0 || read.Count == 0); stands = walk.Move(descending))
             {
-                var row = new KeptRow(walk.Key.ToArray(), walk.Value.ToArray());
+                var row = new KeptRow(walk.Key.ToArray(), Copy(walk.Value));
                 mostBytes -= row.Place.Length + row.Record.Length;
                 read.Add(row);
             }
@@ -213,6 +215,12 @@ public sealed unsafe partial class CopyStore : IDisposable
             _disposed = true;
             Leave();
         }
+    }
+
+    private static byte[] Copy(ReadOnlySpan<byte> record)
+    {
+        MemoryReturn.AfterRecord(record.Length);
+        return record.ToArray();
     }
 
     private void Add(CopyChange kind, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
@@ -288,7 +296,7 @@ public sealed unsafe partial class CopyStore : IDisposable
         try
         {
             using var value = Pin(family, key, options);
-            return value.Found ? value.Bytes.ToArray() : null;
+            return value.Found ? Copy(value.Bytes) : null;
         }
         finally
         {

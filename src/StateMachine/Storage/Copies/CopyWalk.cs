@@ -6,26 +6,27 @@ namespace RaftCluster.StateMachine.Storage.Copies;
 /// <summary>Walks the records of a copy between two places. For one thread, while the store is held open.</summary>
 internal sealed unsafe class CopyWalk : IDisposable
 {
+    /// <summary>
+    /// A walk holds a block of each file, and a block may be a record of 10 MiB. So walks take turns where memory is
+    /// short, except a long one in the background, which would hold up the others.
+    /// </summary>
+    private static readonly Lock? _turns = NativeHeap.IsShort ? new() : null;
+
+    private readonly Lock? _turn;
     private readonly string _folder;
     private readonly nint _options;
-    private readonly byte* _bounds;
     private readonly nint _iterator;
+    private byte* _bounds;
 
-    public CopyWalk(string folder, nint database, nint family, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
+    public CopyWalk(
+        string folder, nint database, nint family, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, bool isLong = false)
     {
         _folder = folder;
         _options = RocksApi.rocksdb_readoptions_create();
-        // RocksDB keeps pointers to the bounds, so they live outside the managed heap, as long as the iterator.
-        _bounds = (byte*)NativeMemory.Alloc((nuint)Math.Max(1, from.Length + to.Length));
-        from.CopyTo(new Span<byte>(_bounds, from.Length));
-        to.CopyTo(new Span<byte>(_bounds + from.Length, to.Length));
-        RocksApi.rocksdb_readoptions_set_iterate_lower_bound(_options, _bounds, (nuint)from.Length);
-        if (!to.IsEmpty)
-        {
-            RocksApi.rocksdb_readoptions_set_iterate_upper_bound(_options, _bounds + from.Length, (nuint)to.Length);
-        }
-
+        Bound(from, to);
         _iterator = RocksApi.rocksdb_create_iterator_cf(database, _options, family);
+        _turn = isLong ? null : _turns;
+        _turn?.Enter();
     }
 
     /// <summary>The place it stands at; valid until it moves.</summary>
@@ -47,6 +48,23 @@ internal sealed unsafe class CopyWalk : IDisposable
             nuint length;
             var start = RocksApi.rocksdb_iter_value(_iterator, &length);
             return new ReadOnlySpan<byte>(start, checked((int)length));
+        }
+    }
+
+    /// <summary>
+    /// Gives it other places to walk between, in the same view of the store. <see cref="Begin"/> must follow. Only a
+    /// walk that was made with an end can get another one.
+    /// </summary>
+    public void Bound(ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
+    {
+        // RocksDB keeps pointers to the bounds, so they live outside the managed heap, as long as the iterator.
+        _bounds = (byte*)NativeMemory.Realloc(_bounds, (nuint)Math.Max(1, from.Length + to.Length));
+        from.CopyTo(new Span<byte>(_bounds, from.Length));
+        to.CopyTo(new Span<byte>(_bounds + from.Length, to.Length));
+        RocksApi.rocksdb_readoptions_set_iterate_lower_bound(_options, _bounds, (nuint)from.Length);
+        if (!to.IsEmpty)
+        {
+            RocksApi.rocksdb_readoptions_set_iterate_upper_bound(_options, _bounds + from.Length, (nuint)to.Length);
         }
     }
 
@@ -85,6 +103,7 @@ internal sealed unsafe class CopyWalk : IDisposable
         RocksApi.rocksdb_iter_destroy(_iterator);
         RocksApi.rocksdb_readoptions_destroy(_options);
         NativeMemory.Free(_bounds);
+        _turn?.Exit();
     }
 
     private bool Stands()
