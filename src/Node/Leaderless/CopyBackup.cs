@@ -147,7 +147,8 @@ internal sealed class CopyBackup : ICopyRows
     private async Task<CopyPage> ReadPageAsync(Table table, PlaceRange range, int sound, CancellationToken stop)
     {
         var options = new RowOptions(R: Math.Clamp(sound, 1, _parts.Gossip.Holders.Nodes.Length), Sloppy: true);
-        var pages = (await _pages.AskAsync(table, range, options, stop).ConfigureAwait(false)).Pages ?? [];
+        var pages = (await _pages.AskAsync(table, range, options, share: null, stop).ConfigureAwait(false)).Pages
+            ?? [];
         stop.ThrowIfCancellationRequested();
         Require(table, pages.Count);
         var copy = _parts.Own.Open();
@@ -165,7 +166,7 @@ internal sealed class CopyBackup : ICopyRows
         Table table, PlaceRange range, RowOptions options, CancellationToken stop)
     {
         var page = new PlacedPage(_parts, _server, table, range, options);
-        await page.GatherAsync(stop).ConfigureAwait(false);
+        await page.GatherAsync(share: null, stop).ConfigureAwait(false);
         stop.ThrowIfCancellationRequested();
         if (_parts.Tables.IsDropped(table.Created))
         {

@@ -32,15 +32,13 @@ internal sealed class LeaderlessRows(CopyParts parts, Quorums quorums, Transitio
         options = options.R == 1 && !Partitions.ArePlaced(table) && all.Own >= 0 && transition.IsWanted(all)
             ? new RowOptions(R: 2, Sloppy: true)
             : options;
-        using var share = await parts.Memory.TakeAsync(copy.LengthOf(place), table.Definition.Conflicts, cancellation)
-            .ConfigureAwait(false);
-        if (share is { IsAcquired: false })
+        using var share = new RecordShare(parts.Memory, table.Definition.Conflicts, copy.LengthOf(place));
+        if (await GatherAsync(copy, place, options, isWrite: false, share, cancellation).ConfigureAwait(false)
+            is not { } gathered)
         {
             return parts.Measures.Count(new RowOutcome.Busy());
         }
 
-        var gathered = await quorums.GatherAsync(copy, place, options, isWrite: false, cancellation)
-            .ConfigureAwait(false);
         return parts.Measures.Count(parts.RefuseDropped(table)
             ?? TooFew(gathered)
             ?? await RepairAsync(copy, place, gathered, cancellation).ConfigureAwait(false)
@@ -67,20 +65,19 @@ internal sealed class LeaderlessRows(CopyParts parts, Quorums quorums, Transitio
         }
 
         options = options.In(table);
-        using var share = await parts.Memory.TakeAsync(copy.LengthOf(place), table.Definition.Conflicts, cancellation)
-            .ConfigureAwait(false);
-        if (share is { IsAcquired: false })
+        var stated = table.Definition.Conflicts == ConflictRule.Merge ? wanted.MergedLength : 0;
+        using var share = new RecordShare(parts.Memory, table.Definition.Conflicts, copy.LengthOf(place) + stated);
+        if (await GatherAsync(copy, place, options, isWrite: true, share, cancellation).ConfigureAwait(false)
+            is not { } gathered)
         {
             return parts.Measures.Count(new RowOutcome.Busy());
         }
 
-        var gathered = await quorums.GatherAsync(copy, place, options, isWrite: true, cancellation)
-            .ConfigureAwait(false);
         var readable = parts.Measures.Read(gathered.Merged);
         var row = readable ?? RowVersions.None;
         if (IsBehind(row, write.Read) && gathered.IsEnough)
         {
-            row = await GatherAllAsync(copy, place, gathered, cancellation).ConfigureAwait(false) ?? row;
+            row = await GatherAllAsync(copy, place, gathered, share, cancellation).ConfigureAwait(false) ?? row;
         }
 
         var live = ShownRow.Live(row, parts.Clock.Now).Count;
@@ -143,15 +140,13 @@ internal sealed class LeaderlessRows(CopyParts parts, Quorums quorums, Transitio
         }
 
         options = options.In(table);
-        using var share = await parts.Memory.TakeAsync(copy.LengthOf(place), table.Definition.Conflicts, cancellation)
-            .ConfigureAwait(false);
-        if (share is { IsAcquired: false })
+        using var share = new RecordShare(parts.Memory, table.Definition.Conflicts, copy.LengthOf(place));
+        if (await GatherAsync(copy, place, options, isWrite: true, share, cancellation).ConfigureAwait(false)
+            is not { } gathered)
         {
             return parts.Measures.Count(new RowOutcome.Busy());
         }
 
-        var gathered = await quorums.GatherAsync(copy, place, options, isWrite: true, cancellation)
-            .ConfigureAwait(false);
         var (row, now) = (parts.Measures.Read(gathered.Merged), parts.Clock.Now);
         if ((parts.RefuseDropped(table) ?? TooFew(gathered)) is { } refusal)
         {
@@ -208,12 +203,30 @@ internal sealed class LeaderlessRows(CopyParts parts, Quorums quorums, Transitio
     private bool IsBehind(RowVersions row, ReadContext? read) => read is not null && !row.Seen.Covers(read.Seen)
         && Tombstones.Latest(read.Seen) > parts.Gossip.Facts.Floor;
 
+    /// <summary>Asks the copies once there is memory for their records; null when there was none in time.</summary>
+    private async ValueTask<QuorumRecords?> GatherAsync(
+        LocalCopy copy, byte[] place, RowOptions options, bool isWrite, RecordShare share,
+        CancellationToken cancellation)
+    {
+        while (await share.TakeAsync(cancellation).ConfigureAwait(false))
+        {
+            var gathered = await quorums.GatherAsync(copy, place, options, isWrite, share, cancellation)
+                .ConfigureAwait(false);
+            if (!share.IsTooSmall && share.TryCover(gathered.Merged.Length))
+            {
+                return gathered;
+            }
+        }
+
+        return null;
+    }
+
     /// <summary>The row with what all copies within reach have; null when it can't be read.</summary>
     private async ValueTask<RowVersions?> GatherAllAsync(
-        LocalCopy copy, byte[] place, QuorumRecords gathered, CancellationToken cancellation)
+        LocalCopy copy, byte[] place, QuorumRecords gathered, RecordShare share, CancellationToken cancellation)
     {
         var all = await quorums.GatherAsync(
-            copy, place, new RowOptions(R: RowOptions.All, Sloppy: true), isWrite: false, cancellation)
+            copy, place, new RowOptions(R: RowOptions.All, Sloppy: true), isWrite: false, share, cancellation)
             .ConfigureAwait(false);
         return CopyRecord.TryRead(CopyRecord.Merge(gathered.Merged, all.Merged));
     }

@@ -25,10 +25,12 @@ internal sealed class Quorums(CopyParts parts, HandOff handOff)
     /// <param name="place">The row's place.</param>
     /// <param name="options">How many must answer.</param>
     /// <param name="isWrite">Whether a write asks for the newest stamp, for which a majority is always enough.</param>
+    /// <param name="share">The memory for the records. The wait ends when that is too small.</param>
     /// <param name="cancellation">Ends the wait.</param>
     /// <returns>The records of those that answered: fewer than needed when the others are out of reach.</returns>
     public async ValueTask<QuorumRecords> GatherAsync(
-        LocalCopy copy, byte[] place, RowOptions options, bool isWrite, CancellationToken cancellation)
+        LocalCopy copy, byte[] place, RowOptions options, bool isWrite, RecordShare share,
+        CancellationToken cancellation)
     {
         var partition = CopyKey.PartitionOf(place);
         while (true)
@@ -48,21 +50,21 @@ internal sealed class Quorums(CopyParts parts, HandOff handOff)
             }
             else
             {
-                var round = new ReadRound(quorum, parts.Peers, CopyRequest.Read(place, mine), mine);
+                var round = new ReadRound(quorum, parts.Peers, CopyRequest.Read(place, mine), mine, share);
                 round.Start(ownCounts);
                 using (round.EndWith(cancellation))
                 {
                     await round.Task.ConfigureAwait(false);
                 }
 
-                records = round.Records;
+                records = round.TakeRecords();
             }
 
             var gathered = new QuorumRecords(quorum, generation, records);
             if (parts.HoldersOf(partition).Step == all.Step && !parts.Gossip.IsPast(generation))
             {
-                return quorum.IsSloppy && all.IsPlaced && gathered.Answered < quorum.Needed
-                    ? await AddStraysAsync(copy, place, gathered, isWrite, cancellation).ConfigureAwait(false)
+                return quorum.IsSloppy && all.IsPlaced && gathered.Answered < quorum.Needed && !share.IsTooSmall
+                    ? await AddStraysAsync(copy, place, gathered, isWrite, share, cancellation).ConfigureAwait(false)
                     : gathered;
             }
         }
@@ -127,7 +129,8 @@ internal sealed class Quorums(CopyParts parts, HandOff handOff)
 
     /// <summary>Asks stand-ins, since too few holders have answered a sloppy request.</summary>
     private async ValueTask<QuorumRecords> AddStraysAsync(
-        LocalCopy copy, byte[] place, QuorumRecords gathered, bool isWrite, CancellationToken cancellation)
+        LocalCopy copy, byte[] place, QuorumRecords gathered, bool isWrite, RecordShare share,
+        CancellationToken cancellation)
     {
         var canGoOn = isWrite || gathered.IsEnough;
         (await _standIns.FindAsync(place, gathered.Quorum.All, canGoOn, cancellation).ConfigureAwait(false))
@@ -138,7 +141,8 @@ internal sealed class Quorums(CopyParts parts, HandOff handOff)
         }
 
         // The holders only seemed down, and nobody else can answer.
-        var last = await GatherAsync(copy, place, new RowOptions(R: 1), isWrite, cancellation).ConfigureAwait(false);
+        var last = await GatherAsync(copy, place, new RowOptions(R: 1), isWrite, share, cancellation)
+            .ConfigureAwait(false);
         return last.IsEnough ? last : gathered;
     }
 

@@ -7,21 +7,25 @@ namespace RaftCluster.Node.Leaderless;
 /// <param name="peers">The ways to them.</param>
 /// <param name="request">The read.</param>
 /// <param name="mine">The record whose hash the request has.</param>
-internal sealed class ReadRound(Quorum quorum, CopyPeers peers, CopyRequest request, ReadOnlyMemory<byte> mine) : Round(quorum)
+/// <param name="share">The memory for the records; null when they are short.</param>
+internal sealed class ReadRound(
+    Quorum quorum, CopyPeers peers, CopyRequest request, ReadOnlyMemory<byte> mine, RecordShare? share = null)
+    : Round(quorum)
 {
-    private readonly ReadOnlyMemory<byte>?[] _records = new ReadOnlyMemory<byte>?[quorum.All.Nodes.Length];
     private readonly int[] _order = peers.Order(quorum.All, PeerChannel.CopyReads);
+    private ReadOnlyMemory<byte>?[]? _records = new ReadOnlyMemory<byte>?[quorum.All.Nodes.Length];
+    private ReadOnlyMemory<byte> _mine = mine;
     private int _asked;
 
-    /// <summary>The records so far, by copy; null for a copy that has not answered.</summary>
-    public ReadOnlyMemory<byte>?[] Records
+    /// <summary>Hands the records over. A silent copy keeps the round for seconds, and must not keep them too.</summary>
+    /// <returns>The records by copy; null for a copy that has not answered.</returns>
+    public ReadOnlyMemory<byte>?[] TakeRecords()
     {
-        get
+        lock (_order)
         {
-            lock (_records)
-            {
-                return [.. _records];
-            }
+            var records = _records!;
+            (_records, _mine) = (null, default);
+            return records;
         }
     }
 
@@ -30,7 +34,7 @@ internal sealed class ReadRound(Quorum quorum, CopyPeers peers, CopyRequest requ
     {
         if (Quorum.All.Own >= 0)
         {
-            _records[Quorum.All.Own] = ownCounts ? mine : default(ReadOnlyMemory<byte>?);
+            _records![Quorum.All.Own] = ownCounts ? _mine : default(ReadOnlyMemory<byte>?);
             Count(Quorum.All.Own, ownCounts);
         }
 
@@ -42,9 +46,16 @@ internal sealed class ReadRound(Quorum quorum, CopyPeers peers, CopyRequest requ
     {
         if (answer is { IsDone: true } told && Quorum.Trusts(told.Completeness) && Quorum.All.IsFrom(copy, told))
         {
-            lock (_records)
+            if (told.Record.Length > RecordMemory.Short
+                && (Task.IsCompleted || share?.TryCover(told.Record.Length) == false))
             {
-                _records[copy] = told.Reply == CopyReply.Same ? mine : told.Record;
+                TrySetResult();
+                return;
+            }
+
+            lock (_order)
+            {
+                _records?[copy] = told.Reply == CopyReply.Same ? _mine : told.Record;
             }
 
             Count(copy, isDone: true);

@@ -40,16 +40,25 @@ internal sealed class RecordMemory(int most) : IDisposable
     /// </summary>
     public int MostItems => most / PerItem;
 
+    /// <summary>Whether a request waits for its share.</summary>
+    public bool IsAwaited => _limiter.GetStatistics()?.CurrentQueuedCount > 0;
+
     /// <summary>Takes the share for records of some length, which the caller gives back by disposing it.</summary>
     /// <returns>Null for short records; a share that is not acquired when the wait was ended.</returns>
-    public ValueTask<RateLimitLease?> TakeAsync(long length, ConflictRule rule, CancellationToken cancellation)
-    {
-        var bytes = Held * length * (rule == ConflictRule.Merge ? MergedWeight : 1);
-        return length <= Short ? default : WaitAsync((int)(Math.Min(bytes, most) / Unit), cancellation);
-    }
+    public ValueTask<RateLimitLease?> TakeAsync(long length, ConflictRule rule, CancellationToken cancellation) =>
+        length <= Short ? default : WaitAsync(UnitsOf(length, rule), cancellation);
+
+    /// <summary>Takes what a share lacks for longer records, if that is free and nobody waits.</summary>
+    /// <returns>Null when it lacks nothing.</returns>
+    public RateLimitLease? TryTakeMore(long held, long length, ConflictRule rule) =>
+        UnitsOf(length, rule) - UnitsOf(held, rule) is > 0 and var more ? _limiter.AttemptAcquire(more) : null;
 
     /// <inheritdoc/>
     public void Dispose() => _limiter.Dispose();
+
+    private int UnitsOf(long length, ConflictRule rule) => length <= Short
+        ? 0
+        : (int)(Math.Min(Held * length * (rule == ConflictRule.Merge ? MergedWeight : 1), most) / Unit);
 
     private async ValueTask<RateLimitLease?> WaitAsync(int units, CancellationToken cancellation)
     {

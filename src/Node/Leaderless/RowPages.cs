@@ -39,15 +39,17 @@ internal sealed class RowPages(CopyParts parts, CopyServer server)
             CopyKey.Of(table.Created, keys.Start.Span), keys.End.IsEmpty ? PlaceRange.Of(table.Created).To : CopyKey.Of(table.Created, keys.End.Span), descending);
         var copy = await parts.Own.OpenAsync(table.Created).ConfigureAwait(false);
         var length = Partitions.ArePlaced(table) ? CopyPage.MostBytes : CopyPage.LengthOf(copy, range);
-        using var share = await parts.Memory.TakeAsync(length, table.Definition.Conflicts, cancellation)
-            .ConfigureAwait(false);
-        if (share is { IsAcquired: false })
+        using var share = new RecordShare(parts.Memory, table.Definition.Conflicts, length);
+        while (await share.TakeAsync(cancellation).ConfigureAwait(false))
         {
-            return (null, new RowOutcome.Busy());
+            var (pages, refusal) = await AskAsync(table, range, options, share, cancellation).ConfigureAwait(false);
+            if (!share.IsTooSmall)
+            {
+                return (pages is null ? null : Show(keys, range, Merge(pages)), refusal);
+            }
         }
 
-        var (pages, refusal) = await AskAsync(table, range, options, cancellation).ConfigureAwait(false);
-        return (pages is null ? null : Show(keys, range, Merge(pages)), refusal);
+        return (null, new RowOutcome.Busy());
     }
 
     /// <summary>Brings the pages of several copies together, as far as all of them go.</summary>
@@ -71,7 +73,7 @@ internal sealed class RowPages(CopyParts parts, CopyServer server)
     /// <returns>A page for each copy that counts, without the records that this node's page has; or why there are too
     /// few.</returns>
     public async ValueTask<(List<CopyPage>? Pages, RowOutcome? Refusal)> AskAsync(
-        Table table, PlaceRange range, RowOptions options, CancellationToken cancellation)
+        Table table, PlaceRange range, RowOptions options, RecordShare? share, CancellationToken cancellation)
     {
         var copy = await parts.Own.OpenAsync(table.Created).ConfigureAwait(false);
         if (parts.Check(table, options) is { } beyond)
@@ -82,7 +84,7 @@ internal sealed class RowPages(CopyParts parts, CopyServer server)
         if (Partitions.ArePlaced(table))
         {
             var page = new PlacedPage(parts, server, table, range, options.In(table));
-            await page.GatherAsync(cancellation).ConfigureAwait(false);
+            await page.GatherAsync(share, cancellation).ConfigureAwait(false);
             return (parts.RefuseDropped(table) ?? page.Lack(options.In(table))) is { } refusal
                 ? (null, refusal)
                 : (page.Pages, null);
@@ -95,7 +97,8 @@ internal sealed class RowPages(CopyParts parts, CopyServer server)
             var quorum = options.In(table).QuorumOf(all, isWrite: false);
             var ownCounts = all.Own >= 0 && quorum.Trusts(copy.Tables.CompletenessOf(table.Created));
             var own = ownCounts ? CopyPage.Read(copy, range) : new CopyPage(range, []);
-            var pages = await GatherAsync(quorum, own, ownCounts ? [own] : [], cancellation).ConfigureAwait(false);
+            var pages = await GatherAsync(quorum, own, ownCounts ? [own] : [], share, cancellation)
+                .ConfigureAwait(false);
             if (parts.RefuseDropped(table) is { } dropped)
             {
                 return (null, dropped);
@@ -110,7 +113,8 @@ internal sealed class RowPages(CopyParts parts, CopyServer server)
         }
     }
 
-    private async Task<List<CopyPage>> GatherAsync(Quorum quorum, CopyPage own, List<CopyPage> pages, CancellationToken cancellation)
+    private async Task<List<CopyPage>> GatherAsync(
+        Quorum quorum, CopyPage own, List<CopyPage> pages, RecordShare? share, CancellationToken cancellation)
     {
         var others = new Queue<string>(parts.Peers.Order(quorum.All, PeerChannel.CopyReads).Select(at => quorum.All.Nodes[at]));
         var asked = new List<(string Node, Task<CopyPage?> Page)>();
@@ -132,6 +136,11 @@ internal sealed class RowPages(CopyParts parts, CopyServer server)
                 asked.Remove(ended);
                 if (await ended.Page.ConfigureAwait(false) is { } page)
                 {
+                    if (share?.TryCover(page.Bytes) == false)
+                    {
+                        return [];
+                    }
+
                     pages.Add(page);
                 }
             }

@@ -25,6 +25,8 @@ internal readonly record struct RowStep(StepKind Kind, string Column, ReadOnlyMe
 /// <summary>What a client wants of a row. Without a value and without steps it removes the row.</summary>
 internal sealed record WantedWrite
 {
+    private const long PerItem = 24;
+
     /// <summary>The whole row as it is kept.</summary>
     public ReadOnlyMemory<byte>? Value { get; init; }
 
@@ -54,4 +56,9 @@ internal sealed record WantedWrite
 
     /// <summary>Whether it removes the row.</summary>
     public bool IsDelete => Value is null && Steps is null;
+
+    /// <summary>About how many bytes it may add to a merged record, which has a stamp beside each element.</summary>
+    public long MergedLength => LengthOf(Value ?? default) + (Steps?.Sum(static step => LengthOf(step.Json)) ?? 0);
+
+    private static long LengthOf(ReadOnlyMemory<byte> json) => json.Length + (PerItem * json.Span.Count((byte)','));
 }

@@ -193,6 +193,82 @@ public sealed class CopyRoomTests
         Assert.IsType<RowOutcome.Removed>(await waiting);
     }
 
+    [Theory]
+    [InlineData("read")]
+    [InlineData("list")]
+    [InlineData("move")]
+    [InlineData("delete")]
+    public async Task A_node_that_lacks_a_long_row_waits_for_memory_too(string request)
+    {
+        await using var copies = TestCopies.Start(2);
+        copies.SetVoters([1]);
+        await copies[1].PutAsync("long", new string('1', Large));
+        var learner = copies[2];
+        var all = await learner.Node.Memory.TakeAsync(
+            int.MaxValue, ConflictRule.Newest, TestContext.Current.CancellationToken);
+
+        var waiting = request switch
+        {
+            "read" => learner.GetAsync("long"),
+            "list" => ListAsync(),
+            "move" => learner.MoveExpiryAsync("long", 3_600_000),
+            _ => learner.DeleteAsync("long"),
+        };
+        await Eventually.HoldsAsync("it waits", () => waiting.IsCompleted || learner.Node.Memory.IsAwaited);
+        Assert.False(waiting.IsCompleted);
+        all!.Dispose();
+
+        Assert.True(await waiting is RowOutcome.Removed
+            or RowOutcome.Found { Row.Value.Length: Large } or RowOutcome.Written { Row.Value.Length: Large });
+        using var again = await learner.Node.Memory.TakeAsync(
+            int.MaxValue, ConflictRule.Newest, new CancellationToken(canceled: true));
+        Assert.True(again!.IsAcquired);
+
+        async Task<RowOutcome> ListAsync()
+        {
+            var (page, refusal) = await learner.Node.Pages.ReadAsync(
+                learner.Table, KeyRange.All, false, default, TestContext.Current.CancellationToken);
+            return refusal ?? new RowOutcome.Found(Assert.Single(page!.Rows).Row, [], "");
+        }
+    }
+
+    [Fact]
+    public async Task A_new_merged_row_with_many_elements_waits_for_memory()
+    {
+        await using var copies = TestCopies.Start(1, """
+            {"key":"given","leaderless":{},"conflicts":"merge","columns":[
+            {"name":"s","nullable":false,"type":"array","merge":"set"}]}
+            """);
+        var node = copies[1];
+        using var all = await node.Node.Memory.TakeAsync(
+            int.MaxValue, ConflictRule.Newest, TestContext.Current.CancellationToken);
+        var row = Encoding.UTF8.GetBytes($$"""{"s":[{{string.Join(',', Enumerable.Range(1, 3000))}}]}""");
+
+        Assert.IsType<RowOutcome.Busy>(await node.Node.Rows.WriteAsync(
+            node.Table, "new"u8.ToArray(), new WantedWrite { Value = row }, default, new CancellationToken(true)));
+        Assert.Null(await node.ValueAsync("new"));
+        Assert.IsType<RowOutcome.Written>(await node.PutAsync("short", """{"s":[1]}"""));
+    }
+
+    [Fact]
+    public void A_share_grows_while_memory_is_free_and_is_too_small_then()
+    {
+        using var memory = new RecordMemory(30 * Large);
+        using var first = Taken(0);
+        using var second = Taken(Large);
+
+        Assert.Equal((true, true), (first.TryCover(7 * Large), second.TryCover(2 * Large)));
+        Assert.False(second.TryCover(4 * Large));
+        Assert.Equal((false, true), (first.IsTooSmall, second.IsTooSmall));
+
+        RecordShare Taken(long length)
+        {
+            var share = new RecordShare(memory, ConflictRule.Newest, length);
+            Assert.True(share.TakeAsync(CancellationToken.None).AsTask() is { IsCompleted: true, Result: true });
+            return share;
+        }
+    }
+
     [Fact]
     public async Task A_merged_record_takes_more_memory_than_another_of_its_length()
     {

@@ -37,7 +37,9 @@ internal sealed class PlacedPage(CopyParts parts, CopyServer server, Table table
     }
 
     /// <summary>Asks until each partition has its quorum, or nobody is left to ask.</summary>
-    public async Task GatherAsync(CancellationToken cancellation)
+    /// <param name="share">The memory for the pages. It stops asking when that is too small.</param>
+    /// <param name="cancellation">Ends the wait.</param>
+    public async Task GatherAsync(RecordShare? share, CancellationToken cancellation)
     {
         while (!Ask() && _asked.Count > 0 && !cancellation.IsCancellationRequested
             && !(Lack(options) is null && _asked.TrueForAll(one => IsDown(one.Node))))
@@ -53,6 +55,13 @@ internal sealed class PlacedPage(CopyParts parts, CopyServer server, Table table
             {
                 _asked.Remove(ended);
                 Take(ended, await ended.Answer.ConfigureAwait(false));
+            }
+
+            // A share has room for the pages of two copies.
+            var (longest, all) = (Pages.Max(page => page.Bytes), Pages.Sum(page => page.Bytes));
+            if (share?.TryCover(Math.Max(longest, all / 2)) == false)
+            {
+                return;
             }
         }
     }
