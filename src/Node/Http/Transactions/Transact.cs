@@ -114,6 +114,8 @@ internal static class Transact
     /// <summary>Sends the rest in slices. The answer keeps room for its rows and for its longest slice.</summary>
     private static async ValueTask SendAsync(Call call, AnswerRows answer, long held)
     {
+        // Until the answer has begun, the server holds what is written twice.
+        await call.Response.StartAsync(call.Aborted);
         var body = call.Response.BodyWriter;
         while (true)
         {
