@@ -130,7 +130,10 @@ internal sealed partial class NodeHost
             var site = new LocalSite(
                 consensus, store, api.Definitions, time,
                 (transaction, staged) =>
-                    RoomForWrites.Refuse(api, transaction)?.Detail ?? RoomForWrites.RefuseStaged(api, staged));
+                    RoomForWrites.Refuse(api, transaction)?.Detail ?? RoomForWrites.RefuseStaged(api, staged))
+            {
+                IsKeptAlive = leases.IsKeptAlive,
+            };
             api.Sites = new SiteKeeper(site, options, logging.CreateLogger("RaftCluster.Node.Sites"));
             leases.WaitForSiteId = api.Sites.WaitForNameAsync;
             subscriptions.Start();

@@ -138,6 +138,10 @@ internal sealed class LeaseBook
             ? (lease.Term, lease.Holds > 0 ? Later(lease.Ends, now + lease.Term) : lease.Ends, lease.IsEnding)
             : null;
 
+    /// <summary>Whether a lease lives because somebody has kept it alive.</summary>
+    public bool IsKeptAlive(long id, TimeSpan now) =>
+        _leases.TryGetValue(id, out var lease) && lease is { WasKept: true, IsEnding: false } && lease.Ends > now;
+
     /// <summary>Whether a lease is there and is being ended.</summary>
     public bool IsEnding(long id) => _leases.TryGetValue(id, out var lease) && lease.IsEnding;
 

@@ -10,6 +10,15 @@ public sealed partial class LeaseKeeper
     /// <summary>Waits until a restored site has its new id, since the end of a merged row is a write of it.</summary>
     internal Func<CancellationToken, Task> WaitForSiteId { get; set; } = static _ => Task.CompletedTask;
 
+    /// <summary>Whether this leader has taken a keep-alive of a lease, and the lease still lives.</summary>
+    internal bool IsKeptAlive(long id)
+    {
+        lock (_gate)
+        {
+            return _tenure?.Book.IsKeptAlive(id, Now) == true;
+        }
+    }
+
     /// <inheritdoc/>
     public void Renewed(long id, long created, long ttlMs, long leftMs)
     {

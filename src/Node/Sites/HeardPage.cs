@@ -1,4 +1,5 @@
 using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Sites;
@@ -11,6 +12,8 @@ internal sealed class HeardPage(LocalSite local, OwnSite own, List<LinkedTable> 
 {
     /// <summary>The transactions of a page are applied in entries of about this size.</summary>
     private const int MostBytes = 8 << 20;
+
+    private const int MostRenewals = 100;
 
     private readonly Dictionary<string, Table> _written = new(StringComparer.Ordinal);
     private readonly Dictionary<string, Table> _tables =
@@ -32,9 +35,19 @@ internal sealed class HeardPage(LocalSite local, OwnSite own, List<LinkedTable> 
     public bool Follows(string table) => _tables.ContainsKey(table);
 
     /// <summary>Takes the next changes.</summary>
-    public void Add(ReadOnlyMemory<byte> changes)
+    public async Task AddAsync(ReadOnlyMemory<byte> changes, CancellationToken stop)
     {
-        var now = local.Now;
+        foreach (var leases in Add(changes).Chunk(MostRenewals))
+        {
+            _ = await local.ProposeAsync(
+                Transaction.Of([.. leases.Select(static id => new Operation.RenewExpiry(id))]), stop);
+        }
+    }
+
+    /// <returns>The leases that must be renewed before the changes are applied.</returns>
+    private HashSet<long> Add(ReadOnlyMemory<byte> changes)
+    {
+        var (now, kept) = (local.Now, new HashSet<long>());
         using var rows = local.Store.Read();
         foreach (var change in SiteChange.ReadAll(changes))
         {
@@ -53,8 +66,14 @@ internal sealed class HeardPage(LocalSite local, OwnSite own, List<LinkedTable> 
                     var isJustLost = change.Kind == SiteChangeKind.Lost && own.Rules is not null;
                     Parts.Add(rows, isJustLost ? change with { Kind = SiteChangeKind.JustLost } : change, record.Key);
                     _written[table.Name] = table;
+                    if (own.Rules is not null && SharedLeases.EndedEarly(local, rows, table, record) is > 0 and var id)
+                    {
+                        kept.Add(id);
+                    }
                 }
             }
         }
+
+        return kept;
     }
 }

@@ -28,6 +28,9 @@ internal sealed record LocalSite(
     /// </summary>
     private readonly ConcurrentDictionary<string, long> _tried = new(StringComparer.Ordinal);
 
+    /// <inheritdoc cref="Leases.LeaseKeeper.IsKeptAlive"/>
+    public Func<long, bool> IsKeptAlive { get; init; } = static _ => false;
+
     /// <summary>The cluster's clock, in microseconds since 1970.</summary>
     public long Now => SharedChanges.Now(Consensus.Clock);
 

@@ -2,12 +2,16 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Leases;
+using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Sites;
 
 /// <summary>Keeps the other sites from ending shared rows whose time to live is renewed here.</summary>
 internal static class SharedLeases
 {
+    /// <summary>How far another site's clock is ahead before an alert says so, in microseconds.</summary>
+    private const long UsualClockOffset = 1_000_000;
+
     /// <summary>
     /// Moves the deadline of the shared rows on a lease that a put has made. Other leases cost no entry.
     /// </summary>
@@ -25,6 +29,28 @@ internal static class SharedLeases
 
         var renewal = EntryCodec.EncodeTransaction(Transaction.Of(new Operation.RenewExpiry(id)));
         return await consensus.ProposeAsync(renewal, Durability.Quorum, cancellation) is Proposal.Done;
+    }
+
+    /// <summary>
+    /// The lease of a row that another site has ended too early; 0 for none. Keep-alives before the sharing are not in
+    /// the log, so that site knew only the first deadline. A renewal before the merge keeps the row.
+    /// </summary>
+    public static long EndedEarly(LocalSite local, IRowReader rows, Table table, SharedRecord theirs)
+    {
+        var revision = rows.Position.Revision;
+        if (!theirs.Expiries.HasEnded(theirs.Versions.Newest!)
+            || rows.Get(table.Name, theirs.Key.Span, revision)?.Lease is not (> 0 and var id)
+            || !local.IsKeptAlive(id))
+        {
+            return 0;
+        }
+
+        // Long before the first deadline, the end is a revocation.
+        var lease = LeaseRecord.Read(rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(id), revision)!.Value.Span);
+        return lease is { Implicit: true, SharedId: 0 }
+            && ExpiryLeases.ExpiryOf(id, lease).Deadline <= local.Now + UsualClockOffset
+            ? id
+            : 0;
     }
 
     private static bool IsShared(IRowReader rows, Definitions definitions, long id)

@@ -209,11 +209,11 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         OwnSite own, SiteRow site, SitePage page, PageBody body, List<LinkedTable> followed, CancellationToken stop)
     {
         var (head, heard) = (page.Head, new HeardPage(local, own, followed));
-        heard.Add(page.Changes);
+        await heard.AddAsync(page.Changes, stop);
         while (!body.IsAtEnd)
         {
             site = await heard.Parts.MakeRoomAsync(local, site, heard.Written, stop);
-            heard.Add(await body.ReadAsync(stop));
+            await heard.AddAsync(await body.ReadAsync(stop), stop);
         }
 
         // The changes of a table that is not followed are skipped, so its copy must not count again.

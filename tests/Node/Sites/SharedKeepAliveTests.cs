@@ -4,6 +4,7 @@ using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Leases;
 using RaftCluster.StateMachine.Sites;
 using RaftCluster.Tests.Node.Http;
+using RaftCluster.Tests.Node.Leaderless;
 using static RaftCluster.Tests.Node.Sites.TestSites;
 
 namespace RaftCluster.Tests.Node.Sites;
@@ -138,6 +139,32 @@ public sealed class SharedKeepAliveTests
         await eu.SetAsync($"k?lease={Assert.Single(eu.RowsOf("kv")).Lease}", "{}");
 
         Assert.True(SharedRecord.Read(Assert.Single(eu.RowsOf(SystemTables.Versions)).Value).Expiries.IsEmpty);
+    }
+
+    [Theory]
+    [InlineData("newest", true)]
+    [InlineData("merge", true)]
+    [InlineData("newest", false)]
+    public async Task Row_kept_alive_before_the_sharing_outlives_its_first_deadline(string rule, bool isDue)
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await eu.WriteAsync("PUT", Table, "{}");
+        await eu.SetAsync("k?ttl=1h", """{"n":1}""");
+        await eu.WriteAsync("PUT", $"/v1/leases/{LeaseOf(eu).Id}");
+        await ShareAsync($$"""{"sites":["eu","us"],"conflicts":"{{rule}}"}""", eu, us);
+        await CutAsync(eu, us);
+        await us.WriteAsync("DELETE", $"/v1/leases/{LeaseOf(us).Id}");
+        await us.SetAsync("behind", "{}");
+
+        eu.Consensus.Clock = new ShiftedTime { Ahead = TimeSpan.FromHours(isDue ? 1 : 0) };
+        await LinkAsync(eu, us);
+        await eu.SeesAsync("behind", "{}");
+        eu.Consensus.Clock = TimeProvider.System;
+        await MeetAsync(eu, us);
+
+        await eu.SeesAsync("k", isDue ? """{"n":1}""" : null);
+        await us.SeesAsync("k", isDue ? """{"n":1}""" : null);
     }
 
     /// <summary>Gives a site's entries later times. Its timers do not notice.</summary>
