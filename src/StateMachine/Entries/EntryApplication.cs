@@ -261,6 +261,7 @@ internal sealed partial class EntryApplication
             cleared ??= EndSharing(position, overlay);
         }
 
+        RowExpiry.RenewRecords(overlay, _shared);
         _rows.RaiseFloor(overlay.Floor);
         var any = overlay.Raises;
         if (any)

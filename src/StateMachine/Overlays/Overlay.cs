@@ -34,6 +34,9 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     /// <summary>The lease that stays although its rows go as at its end; 0 for none.</summary>
     public long TrimmedLease { get; set; }
 
+    /// <summary>The leases that may last longer than the records of their shared rows say; null for none.</summary>
+    public SortedSet<long>? RenewedLeases { get; set; }
+
     /// <summary>Whether <see cref="Revision"/> happens even when nothing is changed.</summary>
     public bool Raises { get; private set; }
 

@@ -49,6 +49,19 @@ public sealed class Expiries
     /// <summary>Whether a version is what an expiry left, and no delete of a client.</summary>
     public bool HasEnded(RowVersion version) => version.IsDelete && !Of(version.Stamp).IsNever;
 
+    /// <summary>
+    /// The newest live version, if all are on one lease and it was kept alive beyond those that have ended.
+    /// </summary>
+    public RowVersion? KeptAlive(RowVersions row)
+    {
+        var live = row.Versions.FirstOrDefault(static version => !version.IsDelete);
+        var kept = live is null ? default : Of(live.Stamp);
+        return !kept.IsNever && row.Versions.All(version => Of(version.Stamp) is var other
+            && other.SharedId == kept.SharedId && (!version.IsDelete || other.Deadline < kept.Deadline))
+            ? live
+            : null;
+    }
+
     /// <summary>Whether one version stays at least as long as another.</summary>
     public bool Outlasts(in Stamp one, in Stamp other) =>
         Of(one).IsNever || (!Of(other).IsNever && Of(one).Deadline >= Of(other).Deadline);
@@ -60,6 +73,11 @@ public sealed class Expiries
     /// <summary>All that one of the two has.</summary>
     public Expiries With(Expiries other) =>
         other.IsEmpty ? this : other._all.Aggregate(this, static (all, one) => all.With(one.Key, one.Value));
+
+    /// <summary>The same, with all versions on a lease at its new deadline.</summary>
+    public Expiries RenewedTo(Expiry lease) => _all
+        .Where(one => one.Value.SharedId == lease.SharedId)
+        .Aggregate(this, (all, one) => all.With(one.Key, lease));
 
     /// <summary>Those of the versions that a row has.</summary>
     /// <remarks>

@@ -102,6 +102,11 @@ public static class ExpiryLeases
             return false;
         }
 
+        if (known.Deadline != expiry.Deadline)
+        {
+            (rows.RenewedLeases ??= []).Add(id);
+        }
+
         if (known.Deadline < expiry.Deadline)
         {
             // The row is made anew, so an end that the leader has proposed for the old deadline misses it.

@@ -42,22 +42,66 @@ internal static class RowExpiry
         _ = ExpiryLeases.TryRenew(rows, id, expiry);
         foreach (var (name, key) in rows.RowsOfLease(id))
         {
-            if (shared.Find(name) is { } table && rows.Find(name, key.Span) is { } row)
+            if (shared.Find(name) is { Columns: not null } table && rows.Find(name, key.Span) is { } row)
             {
+                // The expiry of a merged row is a delete, and only a write that it has not seen beats that.
                 var place = SharedRows.KeyOf(name, key.Span);
-                var record = SharedRows.Of(
-                    key, rows.Find(SystemTables.Versions, place)?.Value, row.Value, table.BaseOrigin);
-                var versions = record.Versions;
-                if (table.Columns is not null)
-                {
-                    // The expiry of a merged row is a delete, and only a write that it has not seen beats that.
-                    versions = MergedWrites.Write(
-                        rows, shared, table, versions, NextStamp(rows, shared, versions), row.Value);
-                }
-
-                var expiries = record.Expiries.With(MergedWrites.StampOf(versions), expiry).For(versions);
-                SharedRows.Store(rows, place, new SharedRecord(key, versions) { Expiries = expiries }, record.Versions);
+                var before = SharedRows.Of(
+                    key, rows.Find(SystemTables.Versions, place)?.Value, row.Value, table.BaseOrigin).Versions;
+                var versions = MergedWrites.Write(
+                    rows, shared, table, before, NextStamp(rows, shared, before), row.Value);
+                var expiries = Expiries.None.With(MergedWrites.StampOf(versions), expiry);
+                SharedRows.Store(rows, place, new SharedRecord(key, versions) { Expiries = expiries }, before);
             }
+        }
+
+        return true;
+    }
+
+    /// <summary>
+    /// Gives the shared rows on the renewed leases of a transaction the deadlines of those. Only records travel, so a
+    /// lease that outlasted one would end its row later here than at the other sites.
+    /// </summary>
+    public static void RenewRecords(Overlay rows, SharedTables shared)
+    {
+        while (rows.RenewedLeases is { Count: > 0, Min: var id } leases && leases.Remove(id))
+        {
+            var expiry = ExpiryLeases.ExpiryOf(rows, id);
+            foreach (var (name, key) in expiry.IsNever ? [] : rows.RowsOfLease(id))
+            {
+                if (name == SystemTables.Conflicts)
+                {
+                    RenewRecord(rows, key.ToArray(), expiry);
+                }
+                else if (shared.Find(name) is { } table && SharedRows.KeyOf(name, key.Span) is var place
+                    && !RenewRecord(rows, place, expiry))
+                {
+                    // The row is older than the sharing, or its lease was kept alive outside the log.
+                    var record = SharedRows.Of(
+                        key, rows.Find(SystemTables.Versions, place)?.Value, default(ReadOnlyMemory<byte>),
+                        table.BaseOrigin);
+                    var expiries = Expiries.None.With(MergedWrites.StampOf(record.Versions), expiry);
+                    SharedRows.Store(rows, place, record with { Expiries = expiries }, record.Versions);
+                }
+            }
+        }
+    }
+
+    /// <returns>False when there is no record that has expiries.</returns>
+    private static bool RenewRecord(Overlay rows, byte[] place, Expiry expiry)
+    {
+        if (rows.Find(SystemTables.Versions, place) is not { } stored
+            || SharedRecord.ExpiriesOf(stored.Value.Span) is not { IsEmpty: false } known)
+        {
+            return false;
+        }
+
+        if (known.RenewedTo(expiry) is var renewed && !renewed.IsSame(known))
+        {
+            var record = SharedRecord.Read(stored.Value) with { Expiries = renewed };
+            // The versions that agree were told with the revision that found them.
+            SharedRows.Store(
+                rows, place, stored.Revision == rows.Revision ? record : record with { Agreed = [] }, record.Versions);
         }
 
         return true;

@@ -49,7 +49,7 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         var both = theirs.IsWrite ? Resolve(mine, theirs.Versions)
             : table.Columns is { } columns ? MergeColumns(mine, theirs.Versions, columns, expiries)
             : mine.Newest is null ? MergeWithForgotten(theirs.Versions)
-            : MergeVersions(stored, theirs);
+            : MergeVersions(stored, theirs, ref expiries);
         if (shared.HasSecondRules && theirs.IsWrite && theirs.Versions.Newest is { IsDelete: false } written)
         {
             expiries = expiries.With(MergedWrites.StampOf(both), known.OfResolution(mine, written.Content));
@@ -105,13 +105,37 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
     }
 
     /// <summary>
-    /// Two sites may each have ended the version that the other has left. Then both count again, and expire in their
-    /// time.
+    /// Each of two sites may have ended or replaced all that the other has left. Unless it was kept alive, the row is
+    /// gone then, and the newest version stands for that. If they counted again, a replaced value could come back.
     /// </summary>
-    private RowVersions MergeVersions(SharedRecord mine, SharedRecord theirs) =>
-        mine.MergeVersions(theirs) is var both && both.Newest is null && shared.HasSecondRules
-            ? RowVersions.Of(both.Seen, [.. mine.Versions.Versions, .. theirs.Versions.Versions])
-            : both;
+    private RowVersions MergeVersions(SharedRecord mine, SharedRecord theirs, ref Expiries expiries)
+    {
+        var both = mine.MergeVersions(theirs);
+        if (both.Newest is not null || !shared.HasSecondRules)
+        {
+            return both;
+        }
+
+        var all = RowVersions.Of(both.Seen, [.. mine.Versions.Versions, .. theirs.Versions.Versions]);
+        if (!table.Rule.KeepsAll())
+        {
+            // No other rule drops a version that ends, so the rule decides.
+            return all;
+        }
+
+        if (expiries.KeptAlive(all) is { } kept)
+        {
+            return RowVersions.Of(both.Seen, [kept]);
+        }
+
+        var newest = all.Newest!;
+        if (!newest.IsDelete && expiries.Of(newest.Stamp).IsNever)
+        {
+            expiries = expiries.With(newest.Stamp, Expiry.Final);
+        }
+
+        return RowVersions.Of(both.Seen, [new RowVersion(newest.Stamp, IsDelete: true, default)]);
+    }
 
     private RowVersions Resolve(RowVersions mine, RowVersions write)
     {

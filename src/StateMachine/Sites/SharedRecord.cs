@@ -46,6 +46,18 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     public static ulong SenderOf(ReadOnlySpan<byte> record) =>
         record[0] >= FormatWithSender ? BinaryPrimitives.ReadUInt64LittleEndian(record[1..]) : 0;
 
+    /// <summary>The <see cref="Expiries"/> of a stored record, without reading the rest.</summary>
+    public static Expiries ExpiriesOf(ReadOnlySpan<byte> record)
+    {
+        if (record[0] < FormatWithExpiries)
+        {
+            return Expiries.None;
+        }
+
+        var reader = new SpanReader(record[(1 + sizeof(ulong))..], "shared record");
+        return Expiries.Read(ref reader);
+    }
+
     /// <summary>Writes it.</summary>
     public byte[] ToArray()
     {

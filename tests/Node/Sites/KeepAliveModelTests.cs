@@ -5,8 +5,8 @@ using static RaftCluster.Tests.StateMachine.Entries;
 namespace RaftCluster.Tests.Node.Sites;
 
 /// <summary>
-/// Three sites patch, renew and end one row with a time to live, and hear each other late. The row must last until a
-/// full term after its last keep-alive, at all sites.
+/// Three sites patch, renew and end two rows of one lease, and hear each other late. All sites must come to the same
+/// deadlines. A row that nobody removes must last until a full term after its last keep-alive.
 /// </summary>
 public sealed class KeepAliveModelTests
 {
@@ -15,16 +15,19 @@ public sealed class KeepAliveModelTests
     private long _now = 1_000_000_000;
 
     [Theory]
-    [InlineData("newest")]
-    [InlineData("record")]
-    [InlineData("merge")]
-    public void Row_lasts_a_full_term_after_its_last_keep_alive(string rule)
+    [InlineData("newest", false)]
+    [InlineData("record", false)]
+    [InlineData("merge", false)]
+    [InlineData("newest", true)]
+    [InlineData("record", true)]
+    [InlineData("merge", true)]
+    public void Row_lasts_a_full_term_after_its_last_keep_alive(string rule, bool removes)
     {
         using ModelSite one = new(0, rule, () => ++_now), two = new(1, rule, () => ++_now);
         using ModelSite three = new(2, rule, () => ++_now);
         ModelSite[] sites = [one, two, three];
         Meet(sites);
-        Gen.Int.Seeded().Sample(seed => Run(sites, new Random(seed)), iter: 150, threads: 1);
+        Gen.Int.Seeded().Sample(seed => Run(sites, new Random(seed), removes), iter: 150, threads: 1);
     }
 
     private static void Meet(ModelSite[] sites)
@@ -38,60 +41,77 @@ public sealed class KeepAliveModelTests
         }
     }
 
-    private void Run(ModelSite[] sites, Random random)
+    private static Operation.Put Put(string key) =>
+        new("t", Bytes(key), Bytes("""{"a":1}"""), "application/json", new LeaseChoice(0, TtlMs));
+
+    private void Run(ModelSite[] sites, Random random, bool removes)
     {
-        var key = $"{_now}";
-        sites[0].Do(new Operation.Put("t", Bytes(key), Bytes("""{"a":1}"""), "application/json", new(0, TtlMs)));
+        string[] keys = [$"{_now}a", $"{_now}b"];
+        sites[0].Do([.. keys.Select(Put)]);
         var renewed = _now;
-        for (var step = 0; step < 25; step++)
+        for (var step = 0; step < 30; step++)
         {
-            var (site, other) = (sites[random.Next(3)], sites[random.Next(3)]);
-            switch (random.Next(5), site.Leased(key))
+            var (site, other, key) = (sites[random.Next(3)], sites[random.Next(3)], keys[random.Next(2)]);
+            switch (random.Next(removes ? 15 : 12), site.Leased(key))
             {
-                case (0, not null):
+                case ( < 2, not null):
                     site.Do(new Operation.Patch("t", Bytes(key), Bytes($$"""{"n":{{step}}}"""), MustExist: true));
                     break;
-                case (1, { } row):
+                case ( < 4, { } row):
                     site.Do(new Operation.RenewExpiry(row.Lease));
                     renewed = _now;
                     break;
-                case (2, _):
+                case (4 or 5, _):
                     _now += random.Next(4_000_000);
-                    Array.ForEach(sites, each => EndIfDue(each, key));
+                    EndDue(sites, keys);
                     break;
-                case ( >= 3, var before) when site != other:
+                case ( >= 6 and < 12, var before) when site != other:
                     site.Hear(other);
-                    Assert.True(before is null || site.Leased(key) is not { } now || now.Lease == before.Value.Lease);
+                    Assert.True(removes || site.Leased(key) is not { } now || now.Lease == (before ?? now).Lease);
+                    break;
+                case (12, not null):
+                    site.Set(key, null);
+                    break;
+                case (13, { } row):
+                    site.Do(new Operation.EndLeases([row.Lease], Term: 0));
+                    break;
+                case (14, _):
+                    site.Do(Put(key));
                     break;
             }
         }
 
         Meet(sites);
-        var deadline = renewed + (1000 * TtlMs);
-        if (deadline > _now)
+        foreach (var key in keys)
         {
             var rows = sites.Select(site => site.Leased(key)).Select(static row => (row?.Value, row?.Expiry));
             var (value, expiry) = Assert.Single(rows.Distinct());
-            Assert.Contains("\"a\":1", value, StringComparison.Ordinal);
-            Assert.Equal((deadline, TtlMs), (expiry?.Deadline, expiry?.TtlMs));
+            if (!removes && renewed + (1000 * TtlMs) is var deadline && deadline > _now)
+            {
+                Assert.Contains("\"a\":1", value, StringComparison.Ordinal);
+                Assert.Equal((deadline, TtlMs), (expiry?.Deadline, expiry?.TtlMs));
+            }
         }
 
-        _now = Math.Max(_now, deadline);
+        _now += 1000 * TtlMs;
         for (var round = 0; round < sites.Length; round++)
         {
             // An open version may take the row's place, and ends next.
-            Array.ForEach(sites, each => EndIfDue(each, key));
+            EndDue(sites, keys);
             Meet(sites);
         }
 
-        Assert.All(sites, site => Assert.Null(site.Leased(key)));
+        Assert.All(sites, site => Assert.All(keys, key => Assert.Null(site.Leased(key))));
     }
 
-    private void EndIfDue(ModelSite site, string key)
+    private void EndDue(ModelSite[] sites, string[] keys)
     {
-        if (site.Leased(key) is { } row && row.Expiry.Deadline <= _now)
+        foreach (var (site, key) in sites.SelectMany(_ => keys, static (site, key) => (site, key)))
         {
-            site.Do(new Operation.EndLeases([row.Lease], Term: 0));
+            if (site.Leased(key) is { } row && row.Expiry.Deadline <= _now)
+            {
+                site.Do(new Operation.EndLeases([row.Lease], Term: 0));
+            }
         }
     }
 }

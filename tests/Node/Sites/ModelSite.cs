@@ -178,9 +178,9 @@ internal sealed class ModelSite : IDisposable
         return (System.Text.Encoding.UTF8.GetString(row.Value.Span), row.Lease, expiry);
     }
 
-    public void Do(Operation operation)
+    public void Do(params Operation[] operations)
     {
-        var transaction = EntryCodec.EncodeTransactionOf(EntryFormats.OfSharedExpiry, Transaction.Of(operation));
+        var transaction = EntryCodec.EncodeTransactionOf(EntryFormats.OfSharedExpiry, Transaction.Of(operations));
         _log.Add(EntryOf(_clock(), transaction));
         Assert.IsType<Outcome.Transacted>(Assert.Single(_store.Apply(_store.Applied.Index + 1, 1, _log[^1])));
     }
