@@ -113,6 +113,23 @@ public sealed class SlicedAnswerTests
     }
 
     [Theory]
+    [InlineData("")]
+    [InlineData("&order=desc&limit=150")]
+    public async Task List_without_a_leader_needs_room_and_keeps_its_keys(string query)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await node.SendAsync("PUT", "/v1/tables/t", """{"leaderless":{}}""");
+        await Task.WhenAll(
+            Enumerable.Range(0, 200).Select(at => node.SendAsync("PUT", $"/v1/tables/t/rows/{at}", "{}")));
+        var expected = (await node.GetAsync($"/v1/tables/t/rows?keys=true{query}")).Text;
+
+        Fill(((HttpServices)node.Services).Answers);
+
+        Assert.Equal("overloaded", (await node.GetAsync("/v1/tables/t/rows")).Code);
+        Assert.Equal(expected, (await node.GetAsync($"/v1/tables/t/rows?keys=true{query}")).Text);
+    }
+
+    [Theory]
     [InlineData("GET", "/v1/tables/t/rows", null)]
     [InlineData("POST", "/v1/txn", """{"then":[{"op":"range","table":"t"}]}""")]
     [InlineData("POST", "/v1/txn", """{"then":[{"op":"range","table":"t"},{"op":"put","key":"a","value":"v"}]}""")]

@@ -54,7 +54,10 @@ internal sealed class CopyScan(
     /// <returns>Whether another page must be fetched.</returns>
     public bool Take(RangeWriter? output, long revision)
     {
-        foreach (var (key, row) in _page!.Rows)
+        // The page is counted nowhere, so it must not stay while the client reads.
+        var rows = _page!.Rows;
+        _page = _page with { Rows = [] };
+        foreach (var (key, row) in rows)
         {
             if (filter is not null && !filter.Accepts(_shape.Apply(row.Value)))
             {
@@ -67,10 +70,18 @@ internal sealed class CopyScan(
                 return false;
             }
 
+            var shown = new Row(key, row.Value, SystemTables.ContentType, row.Revision, row.Created, row.Version);
+            if (output?.Write(shown, row.TtlMs, row.Conflicts) == false)
+            {
+                var again = query.Descending
+                    ? query.Rest with { End = (byte[])[.. key, 0] }
+                    : query.Rest with { Start = key };
+                _page = _page with { Rest = again };
+                return true;
+            }
+
             Count++;
             _last = key;
-            output?.Write(new Row(key, row.Value, SystemTables.ContentType, row.Revision, row.Created, row.Version),
-                row.TtlMs, row.Conflicts);
         }
 
         _skipped += _page.Skipped;

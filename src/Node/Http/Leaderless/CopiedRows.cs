@@ -1,4 +1,5 @@
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Connections;
 using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http.Leaderless;
@@ -26,13 +27,22 @@ internal static class CopiedRows
             return;
         }
 
-        using var output = query.CountOnly ? null : new RangeWriter(call.Response.BodyWriter, lines, query.KeysOnly, new RowForm(table));
+        if (!query.CountOnly && !query.KeysOnly && call.RefuseWithoutRoom(long.MaxValue) is { } overloaded)
+        {
+            await call.RefuseAsync(overloaded);
+            return;
+        }
+
+        using var share = new AnswerShare(call.Api.Answers);
+        using var output = query.CountOnly
+            ? null
+            : new RangeWriter(call.Response.BodyWriter, lines, query.KeysOnly, new RowForm(table), share);
         scan.CanResume = output is not null && !lines;
         output?.Begin(revision);
         while (scan.Take(output, revision))
         {
             output?.Flush();
-            if (output is not null && (await call.Response.BodyWriter.FlushAsync(call.Aborted)).IsCompleted)
+            if (output is not null && !await SlicedAnswer.SendAsync(call, share))
             {
                 return;
             }
@@ -52,6 +62,7 @@ internal static class CopiedRows
         }
 
         output.End(scan.Next);
+        await SlicedAnswer.EndAsync(call, share);
     }
 
     /// <summary>Makes a row and its key: the body is its value.</summary>
