@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Http.Json;
 using System.Text;
 using System.Text.Json;
+using RaftCluster.Node.Http;
 using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 
@@ -92,6 +93,44 @@ public sealed class ElectionTests : IAsyncLifetime
         Assert.Contains("election: not leader", await late.Content.ReadAsStringAsync(), StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Observer_holds_room_for_a_long_value_until_it_has_read_it(bool isLongAtFirst)
+    {
+        var (room, text) = (((HttpServices)_node.Services).Answers, new string('v', 1 << 20));
+        await _node.PutAsync("e/1", isLongAtFirst ? text : "short");
+        using var lines = await ObserveAsync();
+        if (!isLongAtFirst)
+        {
+            Assert.Equal("short", await NextAsync(lines));
+            await _node.PutAsync("e/1", text);
+        }
+
+        await Eventually.HoldsAsync("the value holds room", () => room.Most - room.Free >= text.Length);
+
+        Assert.Equal(text, await NextAsync(lines));
+        await Eventually.HoldsAsync("the room is back", () => room.Free == room.Most);
+    }
+
+    [Fact]
+    public async Task Observer_gets_all_values_in_order_once_there_is_room_again()
+    {
+        var (room, text) = (((HttpServices)_node.Services).Answers, new string('v', 100_000));
+        await _node.PutAsync("e/1", "first");
+        using var lines = await ObserveAsync();
+        Assert.Equal("first", await NextAsync(lines));
+        room.Take(room.Most);
+
+        await _node.PutAsync("e/1", "short");
+        await _node.PutAsync("e/1", text);
+        await _node.PutAsync("e/1", "last");
+
+        Assert.Equal("short", await NextAsync(lines));
+        room.Return(room.Most);
+        Assert.Equal((text, "last"), (await NextAsync(lines), await NextAsync(lines)));
+    }
+
     private static string Of(string text) => Convert.ToBase64String(Encoding.UTF8.GetBytes(text));
 
     private static string TextOf(JsonElement json, string member) => Encoding.UTF8.GetString(json.GetProperty(member).GetBytesFromBase64());
@@ -100,6 +139,19 @@ public sealed class ElectionTests : IAsyncLifetime
     {
         var line = await lines.ReadLineAsync().WaitAsync(_limit);
         return TextOf(JsonElement.Parse(line!).GetProperty("result").GetProperty("kv"), "value");
+    }
+
+    /// <summary>By HTTP/2, whose window keeps a long value in the node until it is read.</summary>
+    private async Task<StreamReader> ObserveAsync()
+    {
+        using var request = new HttpRequestMessage(HttpMethod.Post, "/v3/election/observe")
+        {
+            Version = HttpVersion.Version20,
+            VersionPolicy = HttpVersionPolicy.RequestVersionExact,
+            Content = JsonContent.Create(new { name = Of("e") }),
+        };
+        var answer = await _node.Http2.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
+        return new StreamReader(await answer.Content.ReadAsStreamAsync());
     }
 
     private async Task<string> LeaseAsync(long id) =>

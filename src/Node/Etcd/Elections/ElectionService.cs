@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Rows;
@@ -67,41 +68,57 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
             return fault ?? EtcdStatus.NoMessage;
         }
 
-        while (true)
+        var budget = call.NewBudget();
+        await using var clock = stream.AbortWhenStalled(api.Time);
+        try
         {
-            var (found, refusal) = await FindAsync(call, request);
-            if (found is null)
+            while (!api.Feeds.IsStopping)
             {
-                return refusal!;
-            }
-
-            var (row, revision) = (found.Kv, found.Header.Revision);
-            if (row is null)
-            {
-                using var first = new ChangeWaiter(api.Feeds, Claims.KeysOf(request.Name), revision + 1);
-                while (row is null && await first.NextAsync(call.Aborted) is { Count: > 0 } events)
-                {
-                    row = events.Find(static one => one.Type == Event.Types.EventType.Put)?.Kv;
-                }
-
-                revision = row?.ModRevision ?? 0;
-            }
-
-            if (row is not null)
-            {
-                refusal = await TellAsync(call, stream, row, revision)
-                    ?? await FollowAsync(call, stream, row.Key, revision);
+                var (key, revision, refusal) = await TellLeaderAsync(call, stream, request, budget);
+                refusal ??= key is null ? null : await FollowAsync(call, stream, key, revision, budget);
                 if (refusal is not null)
                 {
                     return refusal;
                 }
+
+                budget.Release();
             }
 
-            if (api.Feeds.IsStopping)
-            {
-                return EtcdStatus.Stopped;
-            }
+            return EtcdStatus.Stopped;
         }
+        finally
+        {
+            budget.Release();
+        }
+    }
+
+    /// <summary>Tells who leads, once somebody does. Only the key outlives this: a value may be long.</summary>
+    /// <returns>The leader's key, or null when it must be looked for again; or what ends the stream.</returns>
+    private async ValueTask<(ByteString? Key, long Revision, EtcdStatus? Refusal)> TellLeaderAsync(
+        EtcdCall call, IEtcdStream stream, LeaderRequest request, AnswerBudget budget)
+    {
+        var (found, refusal) = await FindAsync(call, request);
+        if (found is null)
+        {
+            return (null, 0, refusal);
+        }
+
+        var (row, revision) = (found.Kv, found.Header.Revision);
+        if (row is not null)
+        {
+            refusal = budget.Spend(AnswerBudget.SizeOf(row)) ?? await TellAsync(call, stream, row, revision);
+            return (ByteString.CopyFrom(row.Key.Span), revision, refusal);
+        }
+
+        using var first = new ChangeWaiter(api.Feeds, Claims.KeysOf(request.Name), revision + 1, budget);
+        while (row is null && await first.NextAsync(call.Aborted) is { Count: > 0 } events)
+        {
+            row = events.Find(static one => one.Type == Event.Types.EventType.Put)?.Kv;
+        }
+
+        return row is null
+            ? default
+            : (ByteString.CopyFrom(row.Key.Span), row.ModRevision, await TellAsync(call, stream, row, row.ModRevision));
     }
 
     /// <summary>Tells an observer who leads, unless its token was revoked meanwhile, or is for less.</summary>
@@ -114,7 +131,7 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
         }
 
         call.Caller = now;
-        if (call.RefuseRead(KeyRanges.Of(row.Key, Google.Protobuf.ByteString.Empty)) is { } denied)
+        if (call.RefuseRead(KeyRanges.Of(row.Key, ByteString.Empty)) is { } denied)
         {
             return denied;
         }
@@ -126,9 +143,9 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
     /// <summary>Tells new values of a leader until it leads no more.</summary>
     /// <returns>What ends the stream; null when nothing does.</returns>
     private async ValueTask<EtcdStatus?> FollowAsync(
-        EtcdCall call, IEtcdStream stream, Google.Protobuf.ByteString key, long revision)
+        EtcdCall call, IEtcdStream stream, ByteString key, long revision, AnswerBudget budget)
     {
-        using var changes = new ChangeWaiter(api.Feeds, new WatchCreateRequest { Key = key }, revision + 1);
+        using var changes = new ChangeWaiter(api.Feeds, new WatchCreateRequest { Key = key }, revision + 1, budget);
         while (await changes.NextAsync(call.Aborted) is { Count: > 0 } events)
         {
             foreach (var change in events)
@@ -143,6 +160,9 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
                     return refusal;
                 }
             }
+
+            // Their room goes back with the next wait.
+            events.Clear();
         }
 
         return null;

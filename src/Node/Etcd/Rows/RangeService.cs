@@ -14,8 +14,6 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
     /// <summary>A longer answer is read twice, for its length and to be sent, and never held whole.</summary>
     private const int MostHeld = 64 << 20;
 
-    private static readonly TimeSpan _stallCheck = TimeSpan.FromSeconds(10);
-
     private static readonly EtcdStatus _beyondGrpc = new(
         StatusCode.ResourceExhausted,
         "raftcluster: the answer would have more than 2 GiB: ask for it in pages, or by RangeStream");
@@ -67,8 +65,7 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
         }
 
         using var rows = reads.Read();
-        await using var clock = call.Node.Time.CreateTimer(
-            _ => stream.AbortIfStalled(EtcdLimits.LongestStall), null, _stallCheck, _stallCheck);
+        await using var clock = stream.AbortWhenStalled(call.Node.Time);
         return RangeAnswer.CheckRevision(rows, request.Revision)
             ?? RefuseMany(call)
             ?? await ForEachPartAsync(call, rows, request, headers.At(rows.Position.Revision), async part =>

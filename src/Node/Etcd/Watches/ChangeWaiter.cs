@@ -1,6 +1,7 @@
 using System.Threading.Channels;
 using RaftCluster.Node.Changes;
 using RaftCluster.Node.Etcd.Messages;
+using RaftCluster.Node.Etcd.Wire;
 
 namespace RaftCluster.Node.Etcd.Watches;
 
@@ -8,16 +9,18 @@ namespace RaftCluster.Node.Etcd.Watches;
 internal sealed class ChangeWaiter : IDisposable
 {
     private readonly ChangeHub _hub;
-    private readonly WatchEvents _events = new(budget: null);
+    private readonly AnswerBudget? _budget;
+    private readonly WatchEvents _events;
     private readonly Watch _watch;
     private readonly Channel<bool> _signal = Channel.CreateBounded<bool>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
 
     /// <param name="hub">Tells what comes.</param>
     /// <param name="keys">Which keys, and which changes.</param>
     /// <param name="next">The first revision that is of interest.</param>
-    public ChangeWaiter(ChangeHub hub, WatchCreateRequest keys, long next)
+    /// <param name="budget">Counts the changes until the next are asked for; null when they have no values.</param>
+    public ChangeWaiter(ChangeHub hub, WatchCreateRequest keys, long next, AnswerBudget? budget = null)
     {
-        _hub = hub;
+        (_hub, _budget, _events) = (hub, budget, new WatchEvents(budget));
         _watch = new Watch(hub, 0, keys, next, _ => _signal.Writer.TryWrite(true));
     }
 
@@ -26,6 +29,7 @@ internal sealed class ChangeWaiter : IDisposable
     /// <returns>The next ones; none when history was dropped that has some, or when the node stops.</returns>
     public async ValueTask<List<Event>> NextAsync(CancellationToken stop)
     {
+        _budget?.Release();
         while (!_hub.IsStopping)
         {
             var step = await _events.ReadAsync(_watch, stop);
@@ -34,7 +38,11 @@ internal sealed class ChangeWaiter : IDisposable
                 return step.Events;
             }
 
-            if (!step.HasMore)
+            if (step.Refusal is not null)
+            {
+                await _budget!.WaitAsync(stop);
+            }
+            else if (!step.HasMore)
             {
                 await _signal.Reader.ReadAsync(stop);
             }

@@ -28,6 +28,7 @@ internal sealed class AnswerBudget(AnswerRoom room, bool isJson)
 
     private long _spent;
     private long _taken;
+    private long _wanted;
 
     /// <summary>Whether it holds some of the room.</summary>
     public bool HasRoom => _taken > 0;
@@ -54,6 +55,7 @@ internal sealed class AnswerBudget(AnswerRoom room, bool isJson)
             var more = Math.Min(needed + Step, room.Most) - _taken;
             if (!room.TryTake(more))
             {
+                _wanted = _taken + more;
                 return EtcdStatus.TooManyRequests;
             }
 
@@ -66,6 +68,13 @@ internal sealed class AnswerBudget(AnswerRoom room, bool isJson)
 
     /// <summary>Forgets what was counted, and keeps the room for what comes next.</summary>
     public void Restart() => _spent = 0;
+
+    /// <summary>Gives the room back, and waits until as much is free as was refused last.</summary>
+    public ValueTask WaitAsync(CancellationToken stop)
+    {
+        Release();
+        return room.WaitAsync(() => room.Free >= _wanted, stop);
+    }
 
     /// <summary>Gives the room back.</summary>
     public void Release()

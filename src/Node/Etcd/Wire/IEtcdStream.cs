@@ -25,4 +25,11 @@ internal interface IEtcdStream
 
     /// <summary>Ends the call in its middle if its client has taken nothing for so long.</summary>
     void AbortIfStalled(TimeSpan limit);
+
+    /// <summary>Ends the call once its client has read nothing for too long, until the result is disposed.</summary>
+    ITimer AbortWhenStalled(TimeProvider time)
+    {
+        var period = TimeSpan.FromSeconds(10);
+        return time.CreateTimer(_ => AbortIfStalled(EtcdLimits.LongestStall), null, period, period);
+    }
 }
