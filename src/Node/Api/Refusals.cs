@@ -9,12 +9,14 @@ namespace RaftCluster.Node.Api;
 internal static class Refusals
 {
     /// <summary>Refuses a request that may read many rows, while those before it hold too many.</summary>
-    public static Problem? OfWaitingRows(NodeServices node) => node.LongReads.Waiting.IsFull
-        ? new Problem(ProblemCode.Overloaded, "requests that wait hold all the memory for their rows; nothing was done")
+    public static Problem? OfWaitingRows(NodeServices node) => node.LongReads.Waiting.IsFull ? WaitingRows() : null;
+
+    /// <summary>The refusal of a request for whose rows there is no memory.</summary>
+    public static Problem WaitingRows() =>
+        new(ProblemCode.Overloaded, "requests that wait hold all the memory for their rows; nothing was done")
         {
             Retryable = true,
-        }
-        : null;
+        };
 
     /// <summary>The problem that an outcome is; null when it is the write's own to show.</summary>
     /// <param name="outcome">The outcome.</param>

@@ -37,9 +37,11 @@ internal sealed class AnswerRoom(long most)
     public long Free => most - Interlocked.Read(ref _taken);
 
     /// <summary>Takes room for an answer that is still being made; false when there is not enough.</summary>
-    public bool TryTake(long bytes)
+    /// <param name="bytes">How much.</param>
+    /// <param name="spared">How much must stay free for others.</param>
+    public bool TryTake(long bytes, long spared = 0)
     {
-        if (Interlocked.Add(ref _taken, bytes) <= most)
+        if (Interlocked.Add(ref _taken, bytes) <= most - spared)
         {
             return true;
         }

@@ -87,7 +87,9 @@ internal sealed class CopySurvey(
                 if (await rows.ReadAsync(table, key, new RowOptions(R: RowOptions.All, Sloppy: true), stop)
                     .ConfigureAwait(false) is RowOutcome.Found { Versions.Count: > 1 } open)
                 {
-                    found.Add((key, open.Versions, open.Context));
+                    // The values must not keep their record, whose expired versions nobody counts.
+                    var versions = open.Versions.Select(static one => one with { Value = one.Value.ToArray() });
+                    found.Add((key, [.. versions], open.Context));
                     bytes += open.Versions.Sum(version => (long)version.Value.Length);
                 }
 

@@ -202,6 +202,56 @@ public sealed class SlicedAnswerTests
         Assert.Equal(200, (await node.SendAsync(verb, target, body)).Status);
     }
 
+    [Fact]
+    public async Task Conflicts_without_a_leader_wait_for_room_and_spare_half_of_it()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await PutConflictsAsync(node, 1);
+        var room = node.Services.LongReads.Waiting;
+        room.Take(room.Most / 2);
+
+        var waiting = node.GetAsync("/v1/conflicts?table=t", "Raft-Wait: 10m");
+        Assert.Equal("overloaded", (await node.GetAsync("/v1/conflicts?table=t", "Raft-Wait: 1ms")).Code);
+        Assert.Equal(200, (await node.GetAsync("/v1/kv")).Status);
+        room.Return(room.Most / 2);
+
+        Assert.Equal(1, (await waiting).Json.GetProperty("items").GetArrayLength());
+        Assert.Equal(0, Taken(room));
+    }
+
+    [Fact]
+    public async Task Conflicts_that_defaults_make_long_come_in_several_pages()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await PutConflictsAsync(node, 60);
+        var added = $$""",{"name":"a","type":"string","default":"{{new string('v', 50_000)}}"}""";
+        await node.SendAsync("PUT", "/v1/tables/t", Recording(added));
+
+        var first = (await node.GetAsync("/v1/conflicts?table=t")).Json;
+        var second = (await node.GetAsync($"/v1/conflicts?table=t&start={first.GetProperty("next")}")).Json;
+
+        Assert.Equal(42, first.GetProperty("items").GetArrayLength());
+        Assert.Equal(
+            Enumerable.Range(10, 60).Select(static key => $"{key}"),
+            first.GetProperty("items").EnumerateArray().Concat(second.GetProperty("items").EnumerateArray())
+                .Select(static item => item.GetProperty("key").GetString()));
+        Assert.Null(second.GetProperty("next").GetString());
+    }
+
+    private static string Recording(string added) =>
+        $$"""{"leaderless":{},"conflicts":"record","columns":[{"name":"n","type":"number"}{{added}}]}""";
+
+    private static async Task PutConflictsAsync(TestNode node, int count)
+    {
+        await node.SendAsync("PUT", "/v1/tables/t", Recording(""));
+        for (var version = 0; version < 2; version++)
+        {
+            var value = $$"""{"n":{{version}}}""";
+            await Task.WhenAll(
+                Enumerable.Range(10, count).Select(key => node.SendAsync("PUT", $"/v1/tables/t/rows/{key}", value)));
+        }
+    }
+
     private static NodeOptions Patient(NodeOptions options) =>
         options with { FeedProgress = TimeSpan.FromMilliseconds(100), FeedStall = TimeSpan.FromMinutes(10) };
 

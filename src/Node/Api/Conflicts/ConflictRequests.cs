@@ -38,6 +38,12 @@ internal static class ConflictRequests
         var read = table!.Definition.Leaderless is null
             ? SharedConflicts.Read(request, table, start, limit + 1)
             : await CopiedVersions.ListAsync(request, table, start, limit + 1);
+        if (read is null)
+        {
+            await request.RefuseAsync(Refusals.WaitingRows());
+            return;
+        }
+
         var found = read.TakeWhile(row => row.Key.AsSpan().StartsWith(prefix)).ToList();
         var (count, bytes) = (0, 0L);
         while (count < Math.Min(found.Count, limit) && bytes < MostBytes)

@@ -38,9 +38,17 @@ internal static class ConflictList
         var shape = new RowShape(page.Table.Definition);
         return call.EndJsonAsync(json =>
         {
+            var next = page.Next;
             json.WriteStartArray("items");
             foreach (var row in page.Items)
             {
+                // The table's defaults can make short versions long.
+                if (json.BytesCommitted + json.BytesPending >= ConflictRequests.MostBytes)
+                {
+                    next = row.Key;
+                    break;
+                }
+
                 json.WriteStartObject();
                 json.WriteString("key", row.Key);
                 VersionAnswers.Write(json, row, shape);
@@ -48,7 +56,7 @@ internal static class ConflictList
             }
 
             json.WriteEndArray();
-            json.WriteString("next", page.Next is null ? null : Encoding.UTF8.GetString(page.Next));
+            json.WriteString("next", next is null ? null : Encoding.UTF8.GetString(next));
         });
     }
 
