@@ -12,6 +12,8 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ow
     private readonly Lock _gate = new();
     private volatile Known? _known;
     private volatile Known? _kept;
+    private volatile bool _wasStored;
+    private volatile bool _hasHeard;
 
     /// <summary>The newest facts.</summary>
     public CopyFacts Facts => Newest().Facts;
@@ -27,6 +29,9 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ow
 
     /// <summary>The holders of the tables of all voters.</summary>
     public HolderSet Voters => Newest().Voters;
+
+    /// <summary>Whether the copy is older than this process, and it has heard no other copy since the start.</summary>
+    public bool IsUnconfirmed => !_hasHeard && Newest() is not null && _wasStored;
 
     /// <summary>Whether a record that was read in a generation may be older than a forgotten tombstone.</summary>
     public bool IsPast(long generation)
@@ -46,8 +51,16 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ow
     {
         if (!encoded.SequenceEqual(Encoded))
         {
-            Raise(CopyFacts.Read(encoded, options.Node));
+            var heard = CopyFacts.Read(encoded, options.Node);
+            if (IsSetBack(heard))
+            {
+                own.FailAsSetBack();
+            }
+
+            Raise(heard);
         }
+
+        _hasHeard = true;
     }
 
     /// <summary>Takes those of some facts that are greater.</summary>
@@ -73,6 +86,13 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ow
         }
     }
 
+    /// <summary>
+    /// A generation becomes the least one only when every member has it on its disk. A copy that lacks it may have rows
+    /// whose tombstones are forgotten. A new copy lacks it too, but it is not complete before it has heard the others.
+    /// </summary>
+    private bool IsSetBack(CopyFacts heard) => heard.LeastGeneration > Facts.Generation && _wasStored
+        && own.Open().Tables.States.Values.Contains(Completeness.Complete);
+
     private Known Newest()
     {
         var logged = holders.Holders;
@@ -91,6 +111,7 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ow
             return new CopyFacts(logged);
         }
 
+        _wasStored = true;
         var stored = CopyFacts.Read(note.AsSpan(sizeof(ulong)), options.Node);
         return BitConverter.ToUInt64(note) == options.ClusterId ? stored : stored with { Holders = logged };
     }

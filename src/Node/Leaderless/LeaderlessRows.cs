@@ -12,6 +12,8 @@ namespace RaftCluster.Node.Leaderless;
 /// </summary>
 internal sealed class LeaderlessRows(CopyParts parts, Quorums quorums, Transition transition)
 {
+    private readonly ulong _start = (ulong)Random.Shared.NextInt64(1, long.MaxValue);
+
     /// <summary>The most versions of a row that writes may make.</summary>
     public const int MostVersions = 32;
 
@@ -302,13 +304,20 @@ internal sealed class LeaderlessRows(CopyParts parts, Quorums quorums, Transitio
             {
                 var row = kept.Span.SequenceEqual(gathered.Merged.Span) ? known
                     : CopyRecord.TryRead(CopyRecord.Merge(kept, told)) ?? RowVersions.None;
-                stamped = write.Add(row, copy.OriginOf(CopyKey.PartitionOf(place)), parts.Gossip.Facts.Floor);
+                stamped = write.Add(row, OriginOf(copy, place, write), parts.Gossip.Facts.Floor);
             }
 
             return stamped.Refusal is null ? stamped.Record : kept;
         })]).ConfigureAwait(false);
         return stamped;
     }
+
+    /// <summary>
+    /// A copy that has heard nobody since its start may have been set back. Under its own id, a write would then claim
+    /// to have seen what the copy has lost. Each id stays in the row for good, so no other case gets a new one.
+    /// </summary>
+    private ulong OriginOf(LocalCopy copy, byte[] place, in VersionedWrite write) =>
+        copy.OriginOf(CopyKey.PartitionOf(place)) ^ (write.HasMajority || !parts.Gossip.IsUnconfirmed ? 0 : _start);
 
     /// <summary>This node is about to lose its vote, so a write must not stay on its disk alone.</summary>
     private async ValueTask<int> PassOnAsync(LocalCopy copy, CopyRequest request, CancellationToken cancellation)

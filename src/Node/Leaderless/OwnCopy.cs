@@ -86,6 +86,12 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
     public void NoteLosses() =>
         _begun.Add(definitions.OfVoters.Select(table => table.Created).Where(table => table <= holders.LostUpTo));
 
+    /// <summary>Ends the node, so that its next start sets the copy aside and has it filled anew.</summary>
+    public void FailAsSetBack() => Fail(new StorageException(
+        Path.Combine(options.Data, LocalCopy.FolderName), StorageFault.Corrupt,
+        "it was set back to an older state, and could bring deleted rows back. Start the node again: the others then "
+        + "fill its copy anew"));
+
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
@@ -107,7 +113,7 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
         try
         {
             return File.Exists(Path.Combine(folder, DamagedName))
-                ? throw new StorageException(folder, StorageFault.Corrupt, "its rows turned out damaged while they were in use")
+                ? throw new StorageException(folder, StorageFault.Corrupt, "its rows turned out damaged or set back")
                 : LocalCopy.Open(options.Data, Fail);
         }
         catch (StorageException damaged) when (damaged.Fault == StorageFault.Corrupt && holders.Holders.Nodes.Length > 1)

@@ -78,7 +78,8 @@ internal sealed class TombstoneSweep(CopyParts parts, CopyServer server)
         if (now is not null)
         {
             marks.Sort();
-            _marks = marks.Count > 0 && await BeginGenerationAsync(all, first, stop).ConfigureAwait(false) ? marks : [];
+            // Also without marks: a copy notices by the generations that it was set back.
+            _marks = await BeginGenerationAsync(all, first, stop).ConfigureAwait(false) ? marks : [];
         }
     }
 

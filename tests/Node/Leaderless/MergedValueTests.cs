@@ -16,6 +16,28 @@ public sealed class MergedValueTests
     private static readonly RowOptions _alone = new(W: 1, R: 1);
     private static readonly RowOptions _all = new(W: RowOptions.All, R: RowOptions.All);
 
+    [Fact]
+    public async Task Copy_that_was_set_back_and_is_alone_undoes_none_of_its_adds()
+    {
+        await using var copies = Start(3, mayBranch: true, Stock, Tags);
+        var add = new WantedWrite
+        {
+            Steps = [new RowStep(StepKind.Add, "stock", "1"u8.ToArray())],
+            Defaults = Encoding.UTF8.GetBytes(Row(10)),
+        };
+        await copies[3].WriteAsync("k", add, _all);
+        var setBack = await copies[3].SaveFolderAsync();
+        await copies[3].WriteAsync("k", add, _all);
+        await copies[3].WriteAsync("k", add, _all);
+
+        copies[1].IsAway = copies[2].IsAway = copies[3].IsAway = true;
+        await setBack();
+        Assert.IsType<RowOutcome.Written>(await copies[3].WriteAsync("k", add, _alone));
+        copies[1].IsAway = copies[2].IsAway = copies[3].IsAway = false;
+
+        await copies[1].HasAsync("k", Row(14));
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

@@ -199,6 +199,22 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
         Directory.Delete(Path.Combine(_data, "leaderless", part), recursive: true);
     }
 
+    /// <summary>Restarts it, and saves its copy in between.</summary>
+    /// <returns>Restarts it on what was saved.</returns>
+    public async Task<Func<Task>> SaveFolderAsync()
+    {
+        var (folder, saved) = (Path.Combine(_data, "leaderless"), Path.Combine(_data, "saved"));
+        await StopAsync();
+        FolderCopy.Make(folder, saved);
+        Begin();
+        return async () =>
+        {
+            await LoseDiskAsync();
+            Directory.Move(saved, folder);
+            Begin();
+        };
+    }
+
     /// <summary>How long the files of its copy's store are.</summary>
     public long StoreBytes =>
         new DirectoryInfo(Path.Combine(_data, "leaderless", "rows")).GetFiles("*.sst").Sum(

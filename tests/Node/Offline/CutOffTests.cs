@@ -54,7 +54,7 @@ public sealed class CutOffTests : IAsyncLifetime
         foreach (var (number, cut) in Cuts("identity.json", "configuration").Index())
         {
             var data = _folder.Sub($"{number}/n2");
-            Copy(whole, data);
+            FolderCopy.Make(whole, data);
             string[] recover = ["recover", "--data", data, "--i-accept-data-loss"];
             if (await CutAsync(data, cut, met, recover) is ExitCode.Ok)
             {
@@ -171,15 +171,5 @@ public sealed class CutOffTests : IAsyncLifetime
         TestContext.Current.TestOutputHelper?.WriteLine(await output + await error);
         await process.WaitForExitAsync(TestContext.Current.CancellationToken);
         return process.ExitCode;
-    }
-
-    private static void Copy(string from, string to)
-    {
-        foreach (var file in new DirectoryInfo(from).EnumerateFiles("*", SearchOption.AllDirectories))
-        {
-            var target = Path.Combine(to, Path.GetRelativePath(from, file.FullName));
-            Directory.CreateDirectory(Path.GetDirectoryName(target)!);
-            file.CopyTo(target);
-        }
     }
 }

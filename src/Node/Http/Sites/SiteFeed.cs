@@ -57,7 +57,8 @@ internal static class SiteFeed
 
     private static async ValueTask SendInPartsAsync(Call call, byte[] first, IEnumerable<ReadOnlyMemory<byte>> rest)
     {
-        if (call.RefuseLongAnswer(first.Length) is { } refusal)
+        // The first part stays in memory, and each further one is both in its reader and in the server.
+        if (call.RefuseLongAnswer(3L * first.Length) is { } refusal)
         {
             await call.RefuseAsync(refusal);
             return;
@@ -73,7 +74,7 @@ internal static class SiteFeed
 
             foreach (var part in rest.Prepend(first))
             {
-                call.TakeRoomForAnswer(part.Length);
+                call.TakeRoomForAnswer(first.Length + (2L * part.Length));
                 await call.Response.Body.WriteAsync(part, call.Aborted);
             }
         }
