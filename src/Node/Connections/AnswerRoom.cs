@@ -33,6 +33,9 @@ internal sealed class AnswerRoom(long most)
     /// <summary>How many bytes there are.</summary>
     public long Most => most;
 
+    /// <summary>How long a client may keep room that others lack, without the time for its answer's length.</summary>
+    public TimeSpan LongestStall { get; set; } = TimeSpan.FromMinutes(1);
+
     /// <summary>How many of them are not taken; below zero while it is exceeded.</summary>
     public long Free => most - Interlocked.Read(ref _taken);
 

@@ -83,7 +83,7 @@ internal sealed partial class Dispatcher(HttpServices api)
             if (call.RoomOfAnswer > 0 && !call.IsCutOff)
             {
                 // The answer keeps its room until the client has taken it.
-                _ = await call.Response.BodyWriter.FlushAsync();
+                _ = await SlicedAnswer.FlushAsync(call, holdsRoom: true);
             }
 
             isLoad = true;

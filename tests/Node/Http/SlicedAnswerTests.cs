@@ -238,6 +238,32 @@ public sealed class SlicedAnswerTests
         Assert.Null(second.GetProperty("next").GetString());
     }
 
+    [Theory]
+    [InlineData("GET", "/v1/kv/a", null)]
+    [InlineData("GET", "/v1/kv", null)]
+    [InlineData("POST", "/v1/txn", """{"then":[{"op":"get","key":"a"},{"op":"get","key":"a"}]}""")]
+    public async Task Client_that_reads_nothing_loses_its_room_once_that_is_full(
+        string verb, string target, string? body)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await node.PutAsync("a", new string('v', 1 << 20));
+        var room = ((HttpServices)node.Services).Answers;
+        room.LongestStall = TimeSpan.FromMilliseconds(50);
+        using var request = new HttpRequestMessage(new HttpMethod(verb), target)
+        {
+            Version = node.Http2.DefaultRequestVersion,
+            VersionPolicy = HttpVersionPolicy.RequestVersionExact,
+            Content = body is null ? null : new StringContent(body, null, "application/json"),
+        };
+        using var unread = await node.Http2.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, Cancellation);
+        Assert.InRange(Taken(room), 1 << 20, 8 << 20);
+
+        room.Take(room.Most);
+
+        await Eventually.HoldsAsync("its room is back", () => room.Free == 0);
+        await Assert.ThrowsAsync<HttpRequestException>(() => unread.Content.ReadAsByteArrayAsync(Cancellation));
+    }
+
     private static string Recording(string added) =>
         $$"""{"leaderless":{},"conflicts":"record","columns":[{"name":"n","type":"number"}{{added}}]}""";
 

@@ -2,7 +2,7 @@ using RaftCluster.Node.Connections;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>Sends the slices of a list within the room for answers.</summary>
+/// <summary>Sends the slices of an answer within the room for answers.</summary>
 internal static class SlicedAnswer
 {
     /// <summary>Clients that read nothing can hold the room for very long. A list must not hang behind them.</summary>
@@ -12,9 +12,8 @@ internal static class SlicedAnswer
     /// <returns>Whether the answer can go on.</returns>
     public static async ValueTask<bool> SendAsync(Call call, AnswerShare share)
     {
-        var body = call.Response.BodyWriter;
-        share.Keep(body.UnflushedBytes);
-        if ((await body.FlushAsync(call.Aborted)).IsCompleted)
+        share.Keep(call.Response.BodyWriter.UnflushedBytes);
+        if (!await FlushAsync(call, share.HoldsRoom))
         {
             return false;
         }
@@ -36,7 +35,32 @@ internal static class SlicedAnswer
         share.Keep(call.Response.BodyWriter.UnflushedBytes);
         if (share.HoldsRoom)
         {
-            await call.Response.BodyWriter.FlushAsync(call.Aborted);
+            await FlushAsync(call, holdsRoom: true);
+        }
+    }
+
+    /// <summary>
+    /// Waits until the client has taken what was written. A client that takes too long loses its answer once the room
+    /// is full: a few dozen that stopped reading would keep all long answers out for an hour.
+    /// </summary>
+    /// <returns>Whether the answer can go on.</returns>
+    public static async ValueTask<bool> FlushAsync(Call call, bool holdsRoom)
+    {
+        var (body, room) = (call.Response.BodyWriter, call.Api.Answers);
+        // With the default, that is one more second for each 64 KiB.
+        var longest = room.LongestStall * (1 + ((body.UnflushedBytes >> 16) / 60.0));
+        var flush = body.FlushAsync();
+        await using var clock = holdsRoom && !flush.IsCompleted
+            ? call.Api.Time.CreateTimer(_ => AbortIfFull(call), null, longest, room.LongestStall / 10)
+            : null;
+        return !(await flush).IsCompleted && !call.IsCutOff && !call.Aborted.IsCancellationRequested;
+    }
+
+    private static void AbortIfFull(Call call)
+    {
+        if (call.Api.Answers.IsFull)
+        {
+            call.Abort();
         }
     }
 }

@@ -121,7 +121,7 @@ internal static class Transact
         {
             var isLast = answer.WriteSlice(body, SliceBytes);
             call.TakeRoomForAnswer(held + body.UnflushedBytes);
-            if (isLast || (await body.FlushAsync(call.Aborted)).IsCompleted)
+            if (isLast || !await SlicedAnswer.FlushAsync(call, holdsRoom: true))
             {
                 return;
             }
