@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Threading.Channels;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine.Copies;
@@ -10,6 +11,9 @@ namespace RaftCluster.Node.Leaderless;
 internal sealed class CopySurvey(
     CopyParts parts, CopyServer server, AntiEntropy entropy, LeaderlessRows rows, PlacedSurvey placed)
 {
+    /// <summary>Comparisons take turns, because each holds pages whose rows may be long.</summary>
+    private readonly Channel<bool> _turn = Channel.CreateBounded<bool>(1);
+
     /// <summary>
     /// Asks every node that may have rows what it has of a table. The state is null for one that does not answer.
     /// </summary>
@@ -23,11 +27,20 @@ internal sealed class CopySurvey(
     /// <summary>Compares this node's copy with every other. Afterwards each copy that answers has what any of them had.</summary>
     public async Task<(string Node, Compared Result)[]> CompareAsync(Table table, CancellationToken stop)
     {
-        if (Partitions.ArePlaced(table))
+        await _turn.Writer.WriteAsync(true, stop).ConfigureAwait(false);
+        try
         {
-            return await placed.CompareAsync(table, stop).ConfigureAwait(false);
+            return await (Partitions.ArePlaced(table) ? placed.CompareAsync(table, stop) : CompareAllAsync(table, stop))
+                .ConfigureAwait(false);
         }
+        finally
+        {
+            _ = _turn.Reader.TryRead(out _);
+        }
+    }
 
+    private async Task<(string Node, Compared Result)[]> CompareAllAsync(Table table, CancellationToken stop)
+    {
         var results = await FetchAsync(table, stop).ConfigureAwait(false);
         var fetched = results.Sum(one => one.Result.Fetched);
         foreach (var (at, (node, first)) in results.Index())

@@ -12,6 +12,25 @@ public sealed class RepairTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
+    public async Task Comparisons_that_people_ask_for_take_turns()
+    {
+        await using var copies = TestCopies.Start(2);
+        var gate = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        copies[2].Arriving = (_, _) => gate.Task;
+        var first = copies[1].Node.Survey.CompareAsync(copies[1].Table, Cancellation);
+
+        // Without other voters, the second has nothing else to wait for.
+        copies.SetVoters([1]);
+        var second = copies[1].Node.Survey.CompareAsync(copies[1].Table, Cancellation);
+        var hasPassed = second.IsCompleted && !first.IsCompleted;
+        gate.SetResult();
+
+        Assert.False(hasPassed);
+        Assert.Single(await first);
+        Assert.Empty(await second);
+    }
+
+    [Fact]
     public async Task Lists_and_one_comparison_bring_three_different_copies_together()
     {
         await using var copies = TestCopies.Start(3);
