@@ -12,12 +12,18 @@ internal sealed class CopySurvey(
     CopyParts parts, CopyServer server, AntiEntropy entropy, LeaderlessRows rows, PlacedSurvey placed)
 {
     /// <summary>Comparisons take turns, because each holds pages whose rows may be long.</summary>
-    private readonly Channel<bool> _turn = Channel.CreateBounded<bool>(1);
+    private readonly Channel<bool> _comparisons = Channel.CreateBounded<bool>(1);
+
+    /// <summary>Counting reads every row. Hundreds of counts would take the threads that agreement runs on.</summary>
+    private readonly Channel<bool> _counts = Channel.CreateBounded<bool>(2);
 
     /// <summary>
     /// Asks every node that may have rows what it has of a table. The state is null for one that does not answer.
     /// </summary>
     public Task<(string Node, CopyState? State)[]> AskAsync(Table table, CancellationToken stop) =>
+        InTurnAsync(_counts, () => CountAllAsync(table, stop), stop);
+
+    private Task<(string Node, CopyState? State)[]> CountAllAsync(Table table, CancellationToken stop) =>
         Task.WhenAll(NodesOf(table).Select(node => Task.Run(
             async () => (node, await (Partitions.ArePlaced(table)
                 ? placed.CountAsync(node, table, stop)
@@ -25,17 +31,21 @@ internal sealed class CopySurvey(
             stop)));
 
     /// <summary>Compares this node's copy with every other. Afterwards each copy that answers has what any of them had.</summary>
-    public async Task<(string Node, Compared Result)[]> CompareAsync(Table table, CancellationToken stop)
+    public Task<(string Node, Compared Result)[]> CompareAsync(Table table, CancellationToken stop) => InTurnAsync(
+        _comparisons,
+        () => Partitions.ArePlaced(table) ? placed.CompareAsync(table, stop) : CompareAllAsync(table, stop),
+        stop);
+
+    private static async Task<T> InTurnAsync<T>(Channel<bool> turns, Func<Task<T>> act, CancellationToken stop)
     {
-        await _turn.Writer.WriteAsync(true, stop).ConfigureAwait(false);
+        await turns.Writer.WriteAsync(true, stop).ConfigureAwait(false);
         try
         {
-            return await (Partitions.ArePlaced(table) ? placed.CompareAsync(table, stop) : CompareAllAsync(table, stop))
-                .ConfigureAwait(false);
+            return await act().ConfigureAwait(false);
         }
         finally
         {
-            _ = _turn.Reader.TryRead(out _);
+            _ = turns.Reader.TryRead(out _);
         }
     }
 

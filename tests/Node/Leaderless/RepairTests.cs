@@ -12,6 +12,20 @@ public sealed class RepairTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
+    public async Task Counts_that_wait_for_their_turn_ask_only_once_they_have_it()
+    {
+        await using var copies = TestCopies.Start(2);
+        var gate = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        copies[2].Arriving = (_, _) => gate.Task;
+        var counts = Enumerable.Range(0, 3).Select(_ => copies[1].StatesAsync()).ToList();
+
+        copies.SetVoters([1]);
+        gate.SetResult();
+
+        Assert.Equal([2, 2, 1], (await Task.WhenAll(counts)).Select(static states => states.Length));
+    }
+
+    [Fact]
     public async Task Comparisons_that_people_ask_for_take_turns()
     {
         await using var copies = TestCopies.Start(2);
