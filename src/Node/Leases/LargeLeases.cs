@@ -32,7 +32,8 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
     /// <returns>Null when the lease can be ended now; otherwise the answer for its end.</returns>
     public async ValueTask<Proposal?> TrimAsync(long id, long term, CancellationToken cancellation)
     {
-        for (var most = budget; NextStep(id, term, most) is { } step; most = Math.Min(budget, Step))
+        // Puts that are under way together can take a lease a little beyond the budget.
+        for (var most = budget + (budget / 8); NextStep(id, term, most) is { } step; most = Math.Min(budget, Step))
         {
             var entry = EntryCodec.EncodeTransaction(Transaction.Of(step));
             entry = Fences.IsEmpty ? entry : EntryCodec.EncodeFramed(null, Fences.AsSpan(), entry);

@@ -93,6 +93,17 @@ public sealed class RemovalMemoryTests : IAsyncLifetime
         Assert.Equal(200, (await _node.SendAsync("GET", "/v1/tables/t/rows/a1x")).Status);
     }
 
+    [Fact]
+    public async Task Lease_that_concurrent_puts_have_overfilled_ends_in_one_revision()
+    {
+        _node.Services.MemoryForWrites.Most -= RemovalMemory.OfLeasedRow(3);
+        var before = _node.Store.Applied.Revision;
+
+        var answer = await _node.SendAsync("DELETE", $"/v1/leases/{_lease}");
+
+        Assert.Equal((200, before + 1), (answer.Status, _node.Store.Applied.Revision));
+    }
+
     [Theory]
     [InlineData("DELETE", "/v1/leases/LEASE", null)]
     [InlineData("POST", "/v3/lease/revoke", """{"ID":LEASE}""")]
