@@ -21,7 +21,8 @@ internal sealed class HolderQueue
 {
     private const int MostPerFrame = 4 << 20;
     private const int MostRequests = 1024;
-    private const long MostWaiting = 64 << 20;
+
+    private static readonly long _mostWaiting = Math.Min(64 << 20, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 8);
 
     /// <summary>After a failure requests wait for so long, and are tried together: each attempt costs more than a request.</summary>
     private static readonly TimeSpan _rest = TimeSpan.FromMilliseconds(50);
@@ -82,7 +83,7 @@ internal sealed class HolderQueue
         bool hasRoom, isWell;
         lock (_gate)
         {
-            (hasRoom, isWell) = (_waiting.Count == 0 || _waitingBytes + request.Length <= MostWaiting, IsWell);
+            (hasRoom, isWell) = (_waiting.Count == 0 || _waitingBytes + request.Length <= _mostWaiting, IsWell);
             if (hasRoom)
             {
                 Enqueue(new Pending(request, waiter, copy));
