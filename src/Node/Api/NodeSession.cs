@@ -88,6 +88,7 @@ internal sealed class NodeSession(NodeServices node)
         {
             LeaseAnswer.NotLeader => null,
             LeaseAnswer.Alive alive => new Result.LeaseKept(id, alive.Term, alive.Remaining),
+            LeaseAnswer.NoRoom full => LeaseRequests.Refuse(full),
             _ => new Result.Refused(LeaseChecks.Absent(id)),
         });
 }

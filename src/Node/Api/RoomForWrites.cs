@@ -65,11 +65,11 @@ internal static class RoomForWrites
     /// <summary>Why this node has no room to apply so many bytes from another site at once; null when it has.</summary>
     public static string? RefuseStaged(NodeServices node, long bytes)
     {
-        // Merged rows are stored beside their records, and a large entry takes three times its values meanwhile.
-        var needed = 6 * bytes;
-        return node.Space?.Look() is { } room && needed > Math.Max(Harmless, room.Free - room.Working)
-            ? $"the disk of {node.Space.Node}, which leads, has {ByteSize.Show(room.Free)} left, and a long "
-                + $"transaction needs {ByteSize.Show(needed + room.Working)} or more while it is applied: {ToDo}"
+        // A merged row is stored beside its record, and both pass through temporary files with their history.
+        var needed = 16 * bytes;
+        return node.Space?.Look() is { } room && needed > Math.Max(Harmless, room.Free)
+            ? $"the disk of {node.Space.Node}, which leads, has {ByteSize.Show(room.Free)} left. A transaction of "
+                + $"{ByteSize.Show(bytes)} or more needs 18 times its length free: give the disk more room"
             : null;
     }
 

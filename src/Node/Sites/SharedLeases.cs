@@ -1,4 +1,3 @@
-using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Leases;
@@ -13,22 +12,15 @@ internal static class SharedLeases
     private const long UsualClockOffset = 1_000_000;
 
     /// <summary>
-    /// Moves the deadline of the shared rows on a lease that a put has made. Other leases cost no entry.
+    /// The transaction that moves the deadline of the shared rows on a lease that a put has made. It is null for other
+    /// leases, which cost no entry.
     /// </summary>
-    /// <returns>False when the entry may not have been applied.</returns>
-    public static async ValueTask<bool> RenewAsync(
-        IProposer consensus, IStateMachine store, Definitions definitions, long id, CancellationToken cancellation)
+    public static byte[]? RenewalOf(IStateMachine store, Definitions definitions, long id)
     {
-        using (var rows = store.Read())
-        {
-            if (!IsShared(rows, definitions, id))
-            {
-                return true;
-            }
-        }
-
-        var renewal = EntryCodec.EncodeTransaction(Transaction.Of(new Operation.RenewExpiry(id)));
-        return await consensus.ProposeAsync(renewal, Durability.Quorum, cancellation) is Proposal.Done;
+        using var rows = store.Read();
+        return IsShared(rows, definitions, id)
+            ? EntryCodec.EncodeTransaction(Transaction.Of(new Operation.RenewExpiry(id)))
+            : null;
     }
 
     /// <summary>

@@ -83,6 +83,8 @@ public static class Growth
                 // These write the whole row anew, beside its history.
                 Operation.Append or Operation.Patch or Operation.Add or Operation.Rewrite =>
                     2 * LengthOf(rows, operation.Table, operation.Touches()[0].Start),
+                Operation.RenewExpiry renewal =>
+                    rows.RowsOfLease(renewal.Lease).Sum(row => 2 * LengthOfRecord(rows, row.Table, row.Key)),
                 _ => 0,
             };
         }
@@ -211,7 +213,14 @@ public static class Growth
         static operation => operation is Operation.Choose choose ? All(choose.Then.Concat(choose.Else)) : [operation]);
 
     private static long LengthOf(IRowReader rows, string table, ReadOnlyMemory<byte> key) =>
-        rows.Get(table, key.Span, rows.Position.Revision) is { } row ? LengthOf(row) : 0;
+        rows.Get(table, key.Span, rows.Position.Revision) is { } row
+            ? LengthOf(row) + LengthOfRecord(rows, table, key)
+            : 0;
+
+    /// <summary>The record beside a shared row holds a merged row once more, or its open versions.</summary>
+    private static long LengthOfRecord(IRowReader rows, string table, ReadOnlyMemory<byte> key) =>
+        rows.Get(SystemTables.Versions, Sites.SharedRows.KeyOf(table, key.Span), rows.Position.Revision)?.Value.Length
+        ?? 0;
 
     private static long LengthOf(IRowReader rows, string table, KeyRange range, long most)
     {

@@ -1,5 +1,6 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Leases;
+using RaftCluster.Node.Sites;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Leases;
 using RaftCluster.StateMachine.Sites;
@@ -165,6 +166,22 @@ public sealed class SharedKeepAliveTests
 
         await eu.SeesAsync("k", isDue ? """{"n":1}""" : null);
         await us.SeesAsync("k", isDue ? """{"n":1}""" : null);
+    }
+
+    [Theory]
+    [InlineData("newest", 0)]
+    [InlineData("merge", 2)]
+    public async Task Keep_alive_counts_the_merged_rows_that_it_writes_against_the_disk(string rule, int times)
+    {
+        const int Length = 100_000;
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync($$"""{"sites":["eu","us"],"conflicts":"{{rule}}"}""", eu, us);
+        await eu.SetAsync("k?ttl=1h", $$"""{"text":"{{new string('x', Length)}}"}""");
+        var renewal = SharedLeases.RenewalOf(eu.Store, eu.Services.Definitions, LeaseOf(eu).Id);
+        using var rows = eu.Store.Read();
+
+        Assert.Equal(times, Growth.Removes(renewal, rows, long.MaxValue) / Length);
     }
 
     /// <summary>Gives a site's entries later times. Its timers do not notice.</summary>

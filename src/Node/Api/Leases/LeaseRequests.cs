@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Leases;
 using RaftCluster.Node.Sites;
 using RaftCluster.StateMachine;
@@ -32,11 +33,25 @@ internal static class LeaseRequests
             return new LeaseAnswer.NotLeader();
         }
 
-        return answer is not LeaseAnswer.Alive
-            || await SharedLeases.RenewAsync(node.Consensus, node.Store, node.Definitions, id, cancellation)
+        if (answer is not LeaseAnswer.Alive
+            || SharedLeases.RenewalOf(node.Store, node.Definitions, id) is not { } entry)
+        {
+            return answer;
+        }
+
+        if (RoomForWrites.Refuse(node, entry, removesMany: true) is { } full)
+        {
+            return new LeaseAnswer.NoRoom(full.Detail);
+        }
+
+        return await node.Consensus.ProposeAsync(entry, Durability.Quorum, cancellation) is Proposal.Done
             ? answer
             : new LeaseAnswer.NotLeader();
     }
+
+    /// <summary>The refusal of a keep-alive that the disk has no room for.</summary>
+    public static Result Refuse(LeaseAnswer.NoRoom full) =>
+        new Result.Refused(new Problem(ProblemCode.DiskFull, full.Why) { Retryable = true });
 
     private static async ValueTask<Result?> KeepAsync(
         RequestContext request, long id, CancellationToken cancellation) =>
@@ -49,6 +64,7 @@ internal static class LeaseRequests
         {
             LeaseAnswer.NotLeader => null,
             LeaseAnswer.Alive alive => new Result.LeaseKept(id, alive.Term, alive.Remaining),
+            LeaseAnswer.NoRoom full => Refuse(full),
             LeaseAnswer.Ending => new Result.Refused(LeaseChecks.Absent(id, "its time was over, and its end is under way")),
             _ => new Result.Refused(LeaseChecks.Absent(id)),
         };

@@ -91,7 +91,7 @@ internal static class LeaseSpec
         Description = "It is not logged.",
         Parameters = [_id, .. RequestHeaders.OfLeader],
         Responses = [new(200, "It lives on.", Body.Json(_leaseKept))],
-        Problems = [LeaseAbsent, CommitTimeout],
+        Problems = [LeaseAbsent, CommitTimeout, DiskFull],
     };
 
     public static EndpointSpec End() => new(
