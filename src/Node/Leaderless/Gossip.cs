@@ -91,7 +91,7 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ow
     /// whose tombstones are forgotten. A new copy lacks it too, but it is not complete before it has heard the others.
     /// </summary>
     private bool IsSetBack(CopyFacts heard) => heard.LeastGeneration > Facts.Generation && _wasStored
-        && own.Open().Tables.States.Values.Contains(Completeness.Complete);
+        && own.Open().Tables.States.ContainsValue(Completeness.Complete);
 
     private Known Newest()
     {
