@@ -52,6 +52,24 @@ public sealed class LongTransactionTests
     }
 
     [Fact]
+    public async Task Long_page_states_its_length_to_a_proxy_that_takes_no_chunks()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
+        var target = new Uri(eu.Self.Url, $"/v1/sites/us/changes?from={await PatchLongRowsAsync(eu)}");
+        using var client = new HttpClient { DefaultRequestVersion = System.Net.HttpVersion.Version10 };
+        var stop = TestContext.Current.CancellationToken;
+
+        using var answer = await client.GetAsync(target, HttpCompletionOption.ResponseHeadersRead, stop);
+
+        var length = answer.Content.Headers.ContentLength;
+        var page = await answer.Content.ReadAsByteArrayAsync(stop);
+        Assert.Equal(page.Length, length);
+        Assert.Equal(Rows + 1, SiteChange.ReadAll(SitePage.Read(page).Changes).Count());
+    }
+
+    [Fact]
     public async Task Link_stages_nothing_again_until_there_is_room_for_its_last_try()
     {
         await using var eu = await StartAsync("eu");

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Buffers.Text;
 using System.Net.Http.Headers;
 using RaftCluster.Node.Api;
@@ -75,11 +76,17 @@ internal static class SiteFeed
             foreach (var part in rest.Prepend(first))
             {
                 call.TakeRoomForAnswer(first.Length + (2L * part.Length));
-                await call.Response.Body.WriteAsync(part, call.Aborted);
+                call.Response.BodyWriter.Write(part.Span);
+                if (!await SlicedAnswer.FlushAsync(call, holdsRoom: true))
+                {
+                    call.Abort();
+                    return;
+                }
             }
         }
-        catch (Exception broken) when (broken is IOException or OperationCanceledException)
+        catch (IOException)
         {
+            // The page must not seem whole.
             call.Abort();
         }
     }
