@@ -42,6 +42,31 @@ public sealed class SharedModelTests
             ($$"""{"n":{{sum}}}""", isBranched), (sites.Get(1).Json, sites.RecordAt(1).Versions.Merged!.IsBranched));
     }
 
+    [Theory]
+    [InlineData("\"number\",\"merge\":\"sum\"", "7", "7", "\"number\"", "500")]
+    [InlineData("\"number\",\"merge\":\"sum\"", "7", "17", "\"string\"", "\"new\"")]
+    [InlineData("\"object\",\"merge\":\"map\"", "{\"a\":1}", "{\"a\":2}", "\"number\",\"merge\":\"sum\"", "500")]
+    [InlineData("\"object\",\"merge\":\"map\"", "{}", "{}", "\"array\",\"merge\":\"set\"", "[1]")]
+    [InlineData("\"array\"", "[1]", "[1]", "\"array\",\"merge\":\"set\"", "[]")]
+    public void Later_write_under_a_new_rule_beats_the_old_form(
+        string before, string old, string concurrent, string after, string written)
+    {
+        const string Other = """{"name":"o","nullable":false,"type":"number"}""";
+        using var sites = new Sites();
+        sites.Define($$"""[{"name":"n","nullable":false,"type":{{before}}},{{Other}}]""");
+        sites.Put(0, $$"""{"n":{{old}},"o":0}""", 0, null);
+        sites.Tell(0, 1);
+        sites.Put(1, $$"""{"n":{{concurrent}},"o":1}""", 0, null);
+        sites.Define($$"""[{"name":"n","nullable":false,"type":{{after}}},{{Other}}]""");
+        sites.Put(0, $$"""{"n":{{written}},"o":0}""", 0, null);
+
+        sites.Tell(0, 1);
+        sites.Tell(1, 0);
+
+        var merged = $$"""{"n":{{written}},"o":1}""";
+        Assert.Equal((merged, merged), (sites.Get(0).Json, sites.Get(1).Json));
+    }
+
     [Fact]
     public void Number_that_returns_as_a_sum_counts_once()
     {

@@ -28,6 +28,16 @@ internal static class ColumnConflicts
                 case (MergedColumn.Latest mine, MergedColumn.Latest its) when Loses(new(mine.Stamp, mine.Json ?? default), new(its.Stamp, its.Json ?? default)):
                     yield return (mine.Stamp, its.Stamp);
                     break;
+                case (_, { } its) when its.Rank != column.Rank && (one.IsBranched || other.IsBranched):
+                    var (lost, winner) =
+                        (column.LatestUnseen(one.Seen, other.Seen), its.LatestUnseen(other.Seen, one.Seen));
+                    // The time 1 is that of a default, which nobody wrote.
+                    if (lost.Time > 1 && lost < winner)
+                    {
+                        yield return (lost, winner);
+                    }
+
+                    break;
                 case (MergedColumn.Many { IsMap: true } mine, MergedColumn.Many its):
                     foreach (var (member, writes) in mine.Items)
                     {

@@ -25,8 +25,7 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, Seen Seen,
         foreach (var name in branches.SelectMany(static branch => branch.Columns.Keys).Distinct())
         {
             var all = branches.Select(branch => (branch.Seen, Column: branch.Columns.GetValueOrDefault(name))).ToList();
-            var strongest = all.Select(static one => one.Column).OfType<MergedColumn>().MaxBy(static one => one.Rank);
-            MergedColumn? column = strongest switch
+            MergedColumn? column = ChooseForm(all) switch
             {
                 MergedColumn.Sum =>
                     all.Select(static one => one.Column).OfType<MergedColumn.Sum>().Aggregate(SumParts.Join),
@@ -55,6 +54,19 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, Seen Seen,
             ? order
             : MergedRowCodec.BytesOf(this).AsSpan().SequenceCompareTo(MergedRowCodec.BytesOf(other));
         return order >= 0 ? this : other;
+    }
+
+    /// <summary>
+    /// A column has several forms if it came again under another rule while a writer still had the old one. The form
+    /// with the latest write that the others had not seen counts.
+    /// </summary>
+    private static MergedColumn? ChooseForm(List<(Seen Seen, MergedColumn? Column)> all)
+    {
+        var having = all.FindAll(static one => one.Column is not null);
+        return having.MaxBy(one => (
+            having.Where(other => other.Column!.Rank != one.Column!.Rank)
+                .Select(other => one.Column!.LatestUnseen(one.Seen, other.Seen)).DefaultIfEmpty().Max(),
+            one.Column!.Rank)).Column;
     }
 
     /// <summary>The latest value that no branch has replaced or removed.</summary>

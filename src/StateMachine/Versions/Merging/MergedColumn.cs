@@ -14,7 +14,7 @@ internal abstract record MergedColumn
     /// <summary>The column's value; null when the row has none in it.</summary>
     public abstract ReadOnlyMemory<byte>? Value { get; }
 
-    /// <summary>Of two forms, which no sound definitions make of one column, all take the higher.</summary>
+    /// <summary>Tells the forms apart. Where nothing else decides between two, all take the higher.</summary>
     internal abstract int Rank { get; }
 
     /// <summary>

@@ -15,6 +15,22 @@ internal static class ReturnedColumns
         _ => ColumnRule.Newest,
     };
 
+    /// <summary>The latest write of a column that another writer had not seen; the default for none.</summary>
+    /// <param name="column">The column.</param>
+    /// <param name="own">What its own writer had seen. Some parts of a sum stand for no write.</param>
+    /// <param name="other">What the other writer had seen.</param>
+    public static Stamp LatestUnseen(this MergedColumn column, Seen own, Seen other)
+    {
+        var writes = column switch
+        {
+            MergedColumn.Latest latest => [latest.Stamp],
+            MergedColumn.Many many => many.Items.Values.SelectMany(static item => item.Keys),
+            _ => ((MergedColumn.Sum)column).Parts.Select(static part => Stamp.At(part.Value.Number, part.Key))
+                .Where(write => own.Has(write)),
+        };
+        return writes.Where(write => !other.Has(write)).DefaultIfEmpty().Max();
+    }
+
     /// <summary>The value of a column that is kept by another rule, in the form of this one.</summary>
     /// <param name="column">The column.</param>
     /// <param name="rule">Its rule now.</param>
