@@ -9,14 +9,24 @@ public sealed class SetBackCopyTests : ClusterTests
 
     private protected override string[] Options => ["--compare-every", "1s", "--wait", "60s"];
 
-    [Fact]
-    public async Task Old_copy_brings_no_row_back_whose_tombstone_is_forgotten()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Old_copy_brings_no_row_back_whose_tombstone_is_forgotten(bool votes)
     {
-        var (other, node) = (Cluster.Nodes[0].Client, Cluster.Nodes[2]);
+        var other = Cluster.Nodes[0].Client;
+        var node = votes ? Cluster.Nodes[2] : await Cluster.JoinAsync(Cluster.Nodes[0], "--promote", "never");
+        await Cluster.ReadyAsync();
         var (folder, old) = (Path.Combine(node.Settings.Data, "leaderless"), Path.Combine(Cluster.Folder, "old"));
-        Assert.Equal(201, (await other.SendAsync(HttpMethod.Put, "/v1/tables/carts", """{"leaderless":{}}""")).Status);
+        // A member without a vote holds rows only of a placed table.
+        var table = votes ? """{"leaderless":{}}""" : """{"leaderless":{"n":3}}""";
+        Assert.Equal(201, (await other.SendAsync(HttpMethod.Put, "/v1/tables/carts", table)).Status);
         await WriteAsync(HttpMethod.Put, "gone", "{}");
-        await WriteAsync(HttpMethod.Put, "kept", "{}");
+        for (var row = 0; row < 20; row++)
+        {
+            await WriteAsync(HttpMethod.Put, $"kept{row}", "{}");
+        }
+
         await node.StopAsync();
         FolderCopy.Make(folder, old);
         node.Start();
@@ -34,8 +44,12 @@ public sealed class SetBackCopyTests : ClusterTests
         await node.SaysAsync("was set back");
         node.Start();
         await Cluster.ReadyAsync();
-        Assert.Equal(200, (await node.Client.SendAsync(HttpMethod.Get, $"{Rows}/kept?r=1", null)).Status);
-        Assert.Equal(404, (await other.SendAsync(HttpMethod.Get, $"{Rows}/gone?r=all", null)).Status);
+        await ShowsAsync("kept0", 200);
+        await ShowsAsync("gone", 404);
+
+        Task ShowsAsync(string key, int status) => Eventually.HoldsAsync(
+            $"all copies answer {status} for {key}", TestCluster.StartBound,
+            async () => (await other.SendAsync(HttpMethod.Get, $"{Rows}/{key}?r=all", null)).Status == status);
 
         Task WriteAsync(HttpMethod method, string key, string? value) => Eventually.HoldsAsync(
             "all copies have the write", TestCluster.StartBound,

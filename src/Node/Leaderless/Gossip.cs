@@ -14,6 +14,7 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ow
     private volatile Known? _kept;
     private volatile bool _wasStored;
     private volatile bool _hasHeard;
+    private ulong? _formerCluster;
 
     /// <summary>The newest facts.</summary>
     public CopyFacts Facts => Newest().Facts;
@@ -81,17 +82,27 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ow
     {
         if (Newest() is var known && !ReferenceEquals(known, _kept))
         {
-            await own.Open().NoteAsync(() => [.. BitConverter.GetBytes(options.ClusterId), .. _known!.Encoded]).ConfigureAwait(false);
+            await own.Open().NoteAsync(EncodeNote).ConfigureAwait(false);
             _kept = known;
         }
     }
 
     /// <summary>
     /// A generation becomes the least one only when every member has it on its disk. A copy that lacks it may have rows
-    /// whose tombstones are forgotten. A new copy lacks it too, but it is not complete before it has heard the others.
+    /// whose tombstones are forgotten. A new copy lacks it too, but until it hears the others it is incomplete, or an
+    /// empty learner.
     /// </summary>
     private bool IsSetBack(CopyFacts heard) => heard.LeastGeneration > Facts.Generation && _wasStored
-        && own.Open().Tables.States.ContainsValue(Completeness.Complete);
+        && own.Open() is var copy
+        && (copy.Tables.States.ContainsValue(Completeness.Complete)
+            || (copy.Tables.States.ContainsValue(Completeness.Newcomer) && copy.Read([], [], 1, 1).Count > 0));
+
+    /// <summary>The note names a former cluster until the generation in it is one of this cluster.</summary>
+    private byte[] EncodeNote()
+    {
+        var cluster = _hasHeard ? options.ClusterId : _formerCluster ?? options.ClusterId;
+        return [.. BitConverter.GetBytes(cluster), .. _known!.Encoded];
+    }
 
     private Known Newest()
     {
@@ -111,9 +122,16 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ow
             return new CopyFacts(logged);
         }
 
+        var (stored, cluster) = (CopyFacts.Read(note.AsSpan(sizeof(ulong)), options.Node), BitConverter.ToUInt64(note));
+        if (cluster != options.ClusterId)
+        {
+            // A recovered cluster has swept without this copy, and may need its rows.
+            _formerCluster = cluster;
+            return stored with { Holders = logged };
+        }
+
         _wasStored = true;
-        var stored = CopyFacts.Read(note.AsSpan(sizeof(ulong)), options.Node);
-        return BitConverter.ToUInt64(note) == options.ClusterId ? stored : stored with { Holders = logged };
+        return stored;
     }
 
     private sealed record Known(CopyFacts Facts, byte[] Encoded)

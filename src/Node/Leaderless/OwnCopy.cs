@@ -28,6 +28,9 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
     /// <summary>Says, in the folder, that its rows turned out damaged while they were in use: they may open without a complaint.</summary>
     private const string DamagedName = "damaged";
 
+    /// <summary>Says, in the folder, that other copies are newer. A node that joins does not know them yet.</summary>
+    private const string SetBackName = "set-back";
+
     private readonly BegunTables _begun = new(options.Data);
     private readonly Lock _opening = new();
     private LocalCopy? _copy;
@@ -87,10 +90,15 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
         _begun.Add(definitions.OfVoters.Select(table => table.Created).Where(table => table <= holders.LostUpTo));
 
     /// <summary>Ends the node, so that its next start sets the copy aside and has it filled anew.</summary>
-    public void FailAsSetBack() => Fail(new StorageException(
-        Path.Combine(options.Data, LocalCopy.FolderName), StorageFault.Corrupt,
-        "it was set back to an older state, and could bring deleted rows back. Start the node again: the others then "
-        + "fill its copy anew"));
+    public void FailAsSetBack()
+    {
+        var folder = Path.Combine(options.Data, LocalCopy.FolderName);
+        DurableFile.Replace(Path.Combine(folder, SetBackName), "set back\n"u8);
+        FailStop.Now(
+            StorageFaults.ExitCodeOf(StorageFault.Corrupt),
+            $"{folder} was set back to an older state, and could bring deleted rows back. Start the node again: the "
+            + "others then fill its copy anew");
+    }
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
@@ -110,19 +118,29 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
     private LocalCopy OpenFolder()
     {
         var folder = Path.Combine(options.Data, LocalCopy.FolderName);
+        if (File.Exists(Path.Combine(folder, SetBackName)))
+        {
+            return BeginAnew(folder, "it was set back");
+        }
+
         try
         {
             return File.Exists(Path.Combine(folder, DamagedName))
-                ? throw new StorageException(folder, StorageFault.Corrupt, "its rows turned out damaged or set back")
+                ? throw new StorageException(folder, StorageFault.Corrupt, "its rows turned out damaged while they were in use")
                 : LocalCopy.Open(options.Data, Fail);
         }
         catch (StorageException damaged) when (damaged.Fault == StorageFault.Corrupt && holders.Holders.Nodes.Length > 1)
         {
-            var aside = $"{folder}.damaged-{time.GetUtcNow().ToUnixTimeMilliseconds()}";
-            Directory.Move(folder, aside);
-            LogSetAside(logger, damaged.Message, aside);
-            return LocalCopy.Open(options.Data, Fail);
+            return BeginAnew(folder, damaged.Message);
         }
+    }
+
+    private LocalCopy BeginAnew(string folder, string reason)
+    {
+        var aside = $"{folder}.damaged-{time.GetUtcNow().ToUnixTimeMilliseconds()}";
+        Directory.Move(folder, aside);
+        LogSetAside(logger, reason, aside);
+        return LocalCopy.Open(options.Data, Fail);
     }
 
     /// <summary>Takes over what a backup had, in a data folder that was made of one.</summary>

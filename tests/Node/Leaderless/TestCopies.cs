@@ -180,6 +180,7 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
             RecordBytes = RecordBytes,
             Log = _log,
             Epoch = Epoch,
+            ClusterId = (ulong)Epoch,
         },
         this, Store, Time, NullLogger.Instance);
 
