@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consistency;
+using RaftCluster.Node.Space;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
@@ -62,13 +63,16 @@ internal static class Proposals
             }
 
             var (transaction, mayRemove) = (plan.Transaction, change.RemovesMany || change.PutsOnLease);
+            WritesUnderWay.Share share = default;
             if (!change.FreesHistory
                 && (node.MemoryForWrites.Refuse(node, transaction.Span, mayRemove)
-                    ?? RoomForWrites.Refuse(node, transaction.Span, change.RemovesMany)) is { } full)
+                    ?? RoomForWrites.Refuse(node, transaction.Span, change.RemovesMany, out share)) is { } full)
             {
                 // What was done under its key before is still told.
                 return (key is null ? null : await CatchUpAsync(request, key, deadline)) ?? new Decision(null, full);
             }
+
+            using var room = share;
 
             // Held items of a batch keep their order, so none of them waits for a turn.
             var proposal = !held && change.RemovesMany

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Space;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
@@ -8,6 +9,9 @@ internal static class RoomForWrites
 {
     // The reserve of a disk that is not low has room for so much history.
     private const long Harmless = 16 << 20;
+
+    // With less room, many writes of one long row each could fill the disk together.
+    private const long Ample = 2L << 30;
 
     private const string ToDo =
         "give the disk more room; or delete rows and then drop their history (raftctl compact, POST /v1/compact): "
@@ -20,9 +24,12 @@ internal static class RoomForWrites
     /// <param name="node">This node, which leads.</param>
     /// <param name="transaction">What the write is to propose, not framed.</param>
     /// <param name="removesMany">Whether it may remove more rows than a disk that is not low has room for.</param>
+    /// <param name="share">To be disposed when the write is applied or given up.</param>
     /// <returns>Null when it is taken.</returns>
-    public static Problem? Refuse(NodeServices node, ReadOnlySpan<byte> transaction, bool removesMany = false)
+    public static Problem? Refuse(
+        NodeServices node, ReadOnlySpan<byte> transaction, bool removesMany, out WritesUnderWay.Share share)
     {
+        share = default;
         var room = node.Space?.Look();
         var own = room is { IsLow: true } low
             ? new FullDisk(node.Space!.Node, node.Space.Folder, low.Free, low.Reserve + low.Working)
@@ -32,19 +39,20 @@ internal static class RoomForWrites
         if (hasRoom && !removesMany)
         {
             // A short transaction can name many large rows.
-            return Growth.MayReplace(transaction, (room?.Free - room?.Working) / 4 ?? long.MaxValue)
-                ? RefuseRemoval(node, transaction, Harmless)
+            var spare = room?.Free - room?.Working ?? long.MaxValue;
+            return Growth.MayReplace(transaction, spare < Ample ? 0 : spare / 4)
+                ? RefuseRemoval(node, transaction, Harmless, out share)
                 : null;
         }
 
         if (!Growth.IsIn(transaction))
         {
-            return own is null && !removesMany ? null : RefuseRemoval(node, transaction, least: 0);
+            return own is null && !removesMany ? null : RefuseRemoval(node, transaction, least: 0, out share);
         }
 
         if (hasRoom)
         {
-            return RefuseRemoval(node, transaction, Harmless);
+            return RefuseRemoval(node, transaction, Harmless, out share);
         }
 
         if (own is not null)
@@ -63,13 +71,21 @@ internal static class RoomForWrites
     }
 
     /// <summary>Why this node has no room to apply so many bytes from another site at once; null when it has.</summary>
-    public static string? RefuseStaged(NodeServices node, long bytes)
+    public static string? RefuseMerge(NodeServices node, ReadOnlySpan<byte> transaction, long bytes)
     {
+        if (Refuse(node, transaction, removesMany: false, out var share) is { } full)
+        {
+            return full.Detail;
+        }
+
+        share.Dispose();
+
         // A merged row is stored beside its record, and both pass through temporary files with their history.
-        var needed = 16 * bytes;
+        var needed = 12 * bytes;
         return node.Space?.Look() is { } room && needed > Math.Max(Harmless, room.Free)
-            ? $"the disk of {node.Space.Node}, which leads, has {ByteSize.Show(room.Free)} left. A transaction of "
-                + $"{ByteSize.Show(bytes)} or more needs 18 times its length free: give the disk more room"
+            ? $"the disk of {node.Space.Node}, which leads, has {ByteSize.Show(room.Free)} left. A transaction has "
+                + $"{ByteSize.Show(bytes)} or more with the rows that it replaces, and needs 14 times as much free: "
+                + "give the disk more room"
             : null;
     }
 
@@ -77,8 +93,10 @@ internal static class RoomForWrites
     /// What is removed row by row stays as history until that is dropped: more of it at once than there is room for would fill the disk.
     /// A part of what is left may always go, so that a disk that is low can be cleared.
     /// </summary>
-    private static Problem? RefuseRemoval(NodeServices node, ReadOnlySpan<byte> transaction, long least)
+    private static Problem? RefuseRemoval(
+        NodeServices node, ReadOnlySpan<byte> transaction, long least, out WritesUnderWay.Share share)
     {
+        share = default;
         if (node.Space is not { } space)
         {
             return null;
@@ -88,12 +106,13 @@ internal static class RoomForWrites
         var free = Math.Max(0, room.Free - node.Store.Unwritten);
         var most = Math.Max(Math.Max((free - room.Working) / 2, free / 8), least);
         using var rows = node.Store.Read();
-        return Growth.Removes(transaction, rows, most) <= most
+        return space.UnderWay.TryTake(Growth.Removes(transaction, rows, most), most, out share)
             ? null
             : Full(
                 $"the disk of {space.Node}, which leads, has {ByteSize.Show(room.Free)} left for {space.Folder}: "
                 + "of rows that are removed or replaced one by one, which stay as history until that is dropped, "
-                + $"{ByteSize.Show(most)} may go at once; nothing was done: change less at once, "
+                + $"{ByteSize.Show(most)} may go at once, in all writes together; nothing was done: "
+                + "change less at once, "
                 + "and drop history (raftctl compact, POST /v1/compact) before the next",
                 [new FullDisk(space.Node, space.Folder, room.Free, room.Reserve + room.Working)]);
     }

@@ -129,8 +129,7 @@ internal sealed partial class NodeHost
             var listener = await ApiListener.StartAsync(options.HttpEndPoint, new Dispatcher(api).InvokeAsync, logging, time, connections.Http, options.Security.Certificates?.ForClients);
             var site = new LocalSite(
                 consensus, store, api.Definitions, time,
-                (transaction, staged) =>
-                    RoomForWrites.Refuse(api, transaction)?.Detail ?? RoomForWrites.RefuseStaged(api, staged))
+                (transaction, weight) => RoomForWrites.RefuseMerge(api, transaction, weight))
             {
                 IsKeptAlive = leases.IsKeptAlive,
             };

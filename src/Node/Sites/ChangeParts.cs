@@ -12,17 +12,18 @@ namespace RaftCluster.Node.Sites;
 /// <param name="mostBytes">A part ends at the first <see cref="MayCut"/> beyond this size.</param>
 internal sealed class ChangeParts(long mostBytes)
 {
-    private readonly Queue<ReadOnlyMemory<byte>> _full = new();
+    private readonly Queue<(ReadOnlyMemory<byte> Changes, long Weight)> _full = new();
     private readonly Dictionary<string, bool> _isSmall = new(StringComparer.Ordinal);
     private ArrayBufferWriter<byte> _open = new();
     private long _bytes;
+    private long _weight;
     private StagedParts _staged;
 
     /// <summary>The changes behind the full parts, without those that are staged.</summary>
     public ReadOnlyMemory<byte> Rest => _open.WrittenMemory;
 
     /// <summary>Adds a change of a row.</summary>
-    public void Add(IRowReader rows, SiteChange change, ReadOnlyMemory<byte> key)
+    public void Add(IRowReader rows, SiteChange change, SharedRecord record)
     {
         if (!_isSmall.TryGetValue(change.Table, out var isSmall))
         {
@@ -30,7 +31,10 @@ internal sealed class ChangeParts(long mostBytes)
         }
 
         Add(change);
-        _bytes += isSmall ? 0 : rows.Get(change.Table, key.Span, rows.Position.Revision)?.Value.Length ?? 0;
+        var replaced = isSmall ? 0 : rows.Get(change.Table, record.Key.Span, rows.Position.Revision)?.Value.Length ?? 0;
+        _bytes += replaced;
+        // A removed row only moves into the history, but a merge may write it anew.
+        _weight += record.Versions.Newest!.IsDelete ? replaced / 2 : replaced;
     }
 
     /// <summary>Adds a change that replaces no row.</summary>
@@ -38,6 +42,7 @@ internal sealed class ChangeParts(long mostBytes)
     {
         change.WriteTo(_open);
         _bytes += change.Record.Length;
+        _weight += change.Record.Length;
     }
 
     /// <summary>Ends the part if it is full.</summary>
@@ -54,8 +59,8 @@ internal sealed class ChangeParts(long mostBytes)
     {
         if (_open.WrittenCount > 0)
         {
-            _full.Enqueue(_open.WrittenMemory);
-            (_open, _bytes) = (new ArrayBufferWriter<byte>(), 0);
+            _full.Enqueue((_open.WrittenMemory, _weight));
+            (_open, _bytes, _weight) = (new ArrayBufferWriter<byte>(), 0, 0);
         }
     }
 
@@ -68,7 +73,7 @@ internal sealed class ChangeParts(long mostBytes)
     {
         for (; _full.TryPeek(out var part); _full.Dequeue())
         {
-            site = await local.ApplyAsync(site, _staged, part, tables, stop);
+            site = await local.ApplyAsync(site, _staged with { Weight = part.Weight }, part.Changes, tables, stop);
             _staged = default;
         }
 
@@ -81,7 +86,7 @@ internal sealed class ChangeParts(long mostBytes)
         LocalSite local, SiteRow site, IEnumerable<Table> tables, CancellationToken stop)
     {
         site = await ApplyFullAsync(local, site, tables, stop);
-        (site, _staged, var left) = await local.StageAsync(site, _staged, Rest, stop);
+        (site, _staged, var left) = await local.StageAsync(site, _staged with { Weight = _weight }, Rest, stop);
         if (left.Length < _open.WrittenCount)
         {
             var copy = left.ToArray();
@@ -94,5 +99,5 @@ internal sealed class ChangeParts(long mostBytes)
 
     /// <summary>Applies the last part, behind <see cref="ApplyFullAsync"/>, with the site's row.</summary>
     public Task ApplyRestAsync(LocalSite local, SiteRow site, IEnumerable<Table> tables, CancellationToken stop) =>
-        local.ApplyAsync(site, _staged, Rest, tables, stop);
+        local.ApplyAsync(site, _staged with { Weight = _weight }, Rest, tables, stop);
 }

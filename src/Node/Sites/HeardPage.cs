@@ -64,7 +64,7 @@ internal sealed class HeardPage(LocalSite local, OwnSite own, List<LinkedTable> 
                 if (table.Definition.Sites.Length == 2 || HeardChanges.IsNew(rows, table, change.Kind, record))
                 {
                     var isJustLost = change.Kind == SiteChangeKind.Lost && own.Rules is not null;
-                    Parts.Add(rows, isJustLost ? change with { Kind = SiteChangeKind.JustLost } : change, record.Key);
+                    Parts.Add(rows, isJustLost ? change with { Kind = SiteChangeKind.JustLost } : change, record);
                     _written[table.Name] = table;
                     if (own.Rules is not null && SharedLeases.EndedEarly(local, rows, table, record) is > 0 and var id)
                     {

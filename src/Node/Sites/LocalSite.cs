@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Sites;
 /// <param name="Definitions">Finds tables.</param>
 /// <param name="Time">The node's clock.</param>
 /// <param name="RefuseRoom">
-/// Says why the disks have no room for a transaction and so many bytes of staged changes; null when they have.
+/// Says why the disks have no room for a transaction and changes of some weight; null when they have.
 /// </param>
 internal sealed record LocalSite(
     IConsensus Consensus, IStateMachine Store, Definitions Definitions, TimeProvider Time,
@@ -23,8 +23,8 @@ internal sealed record LocalSite(
     private static readonly TimeSpan _proposal = TimeSpan.FromSeconds(60);
 
     /// <summary>
-    /// The bytes that each link has staged at most since it last applied such a list. Each try leaves its parts as
-    /// history, so a link must not begin again before there is room for as many.
+    /// The greatest weight that each link has tried since it last applied such a list. Each try leaves its parts as
+    /// history, so a link must not begin again before there is room for that.
     /// </summary>
     private readonly ConcurrentDictionary<string, long> _tried = new(StringComparer.Ordinal);
 
@@ -70,7 +70,7 @@ internal sealed record LocalSite(
             [site.Unchanged()],
             [new Operation.MergeChanges(site.Id, changes, prefix), .. puts, .. DropLeftOver(site.Name, staged)],
             []);
-        site = site with { Revision = await ProposeAsync(merge, site.EntryFormat, stop, staged.Bytes) };
+        site = site with { Revision = await ProposeAsync(merge, site.EntryFormat, stop, staged.Weight) };
         if (staged.Count > 0)
         {
             _ = _tried.TryRemove(site.Name, out _);
@@ -87,8 +87,8 @@ internal sealed record LocalSite(
         for (; changes.Length > StagedParts.Longest; changes = changes[StagedParts.Longest..])
         {
             var next = staged.ToNext(site, changes[..StagedParts.Longest]);
-            staged = new StagedParts(staged.Count + 1, staged.Bytes + StagedParts.Longest);
-            var needed = _tried[site.Name] = Math.Max(staged.Bytes, _tried.GetValueOrDefault(site.Name));
+            staged = staged with { Count = staged.Count + 1 };
+            var needed = _tried[site.Name] = Math.Max(staged.Weight, _tried.GetValueOrDefault(site.Name));
             site = site with { Revision = await ProposeAsync(next, EntryFormats.OfLeaderless, stop, needed) };
         }
 
@@ -130,13 +130,13 @@ internal sealed record LocalSite(
             (OwnSite.Read(rows)! with { Rules = 2 }).ToReplace(rows), EntryFormats.OfSharedExpiry, stop);
     }
 
-    private async Task<long> ProposeAsync(Transaction transaction, byte format, CancellationToken stop, long staged = 0)
+    private async Task<long> ProposeAsync(Transaction transaction, byte format, CancellationToken stop, long weight = 0)
     {
         var encoded = EntryCodec.EncodeTransactionOf(
             Rules is null ? format : Math.Max(format, EntryFormats.OfSharedExpiry), transaction);
         // Positions and names take no room to speak of, and a confirmation lets history go.
-        if ((staged > 0 || transaction.Then is [Operation.MergeChanges { Changes.IsEmpty: false }, ..])
-            && RefuseRoom(encoded, staged) is { } full)
+        if ((weight > 0 || transaction.Then is [Operation.MergeChanges { Changes.IsEmpty: false }, ..])
+            && RefuseRoom(encoded, weight) is { } full)
         {
             throw new LinkFault(LinkReason.Here, full);
         }

@@ -116,7 +116,7 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired)
                 if (HeardChanges.IsNew(rows, table, change.Kind, record))
                 {
                     lacking.Add(record);
-                    parts.Add(rows, change, record.Key);
+                    parts.Add(rows, change, record);
                     parts.MayCut();
                 }
             }

@@ -8,8 +8,8 @@ namespace RaftCluster.Node.Sites;
 /// The beginning of a long list of changes, which waits in <see cref="SystemTables.Staged"/> for the list's end.
 /// </summary>
 /// <param name="Count">How many parts it has.</param>
-/// <param name="Bytes">Their length together.</param>
-internal readonly record struct StagedParts(int Count, long Bytes)
+/// <param name="Weight">The bytes of the list as far as it is known, and of the rows that it replaces.</param>
+internal readonly record struct StagedParts(int Count, long Weight)
 {
     /// <summary>The most bytes of changes in one entry.</summary>
     public const int Longest = 4 << 20;

@@ -92,7 +92,7 @@ internal sealed class TableTransfer(
             Copied = [.. site.Copied.Where(old => copies.All(copy => copy.Table != old.Table)), .. copies],
             Compared = site.Compared ?? new ComparedRows(0, local.Now),
         };
-        _ = await local.ApplyAsync(site, _gathered.Rest, here, stop);
+        await _gathered.ApplyRestAsync(local, site, here, stop);
 
         async Task ApplyAsync() => site = await _gathered.ApplyFullAsync(local, site, here, stop);
     }
@@ -106,7 +106,7 @@ internal sealed class TableTransfer(
             var record = HeardChanges.CheckCopied(change, table.Here, now);
             if (_isFirst == true || HeardChanges.IsNew(rows, table.Here, change.Kind, record))
             {
-                _gathered.Add(rows, change, record.Key);
+                _gathered.Add(rows, change, record);
                 _gathered.MayCut();
             }
         }

@@ -83,8 +83,10 @@ public static class Growth
                 // These write the whole row anew, beside its history.
                 Operation.Append or Operation.Patch or Operation.Add or Operation.Rewrite =>
                     2 * LengthOf(rows, operation.Table, operation.Touches()[0].Start),
+
+                // Nothing spares a merged record the entry's temporary files, which double that.
                 Operation.RenewExpiry renewal =>
-                    rows.RowsOfLease(renewal.Lease).Sum(row => 2 * LengthOfRecord(rows, row.Table, row.Key)),
+                    rows.RowsOfLease(renewal.Lease).Sum(row => 4 * LengthOfRecord(rows, row.Table, row.Key)),
                 _ => 0,
             };
         }

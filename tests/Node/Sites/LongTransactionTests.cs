@@ -78,12 +78,13 @@ public sealed class LongTransactionTests
         await CutAsync(eu, us);
         var local = new LocalSite(
             us.Consensus, us.Store, new(), TimeProvider.System,
-            static (_, staged) => staged > StagedParts.Longest ? "no room" : null);
-        var (changes, stop) = (new byte[3 * StagedParts.Longest], TestContext.Current.CancellationToken);
+            static (_, weight) => weight > 100 ? "no room" : null);
+        var (changes, stop) = (new byte[StagedParts.Longest + 1], TestContext.Current.CancellationToken);
 
-        await Assert.ThrowsAsync<LinkFault>(() => local.ApplyAsync(Site(), changes, [], stop));
+        await local.StageAsync(Site(), new StagedParts(0, Weight: 100), changes, stop);
+        await Assert.ThrowsAsync<LinkFault>(() => local.StageAsync(Site(), new(1, Weight: 200), changes, stop));
         var first = Assert.Single(us.RowsOf(SystemTables.Staged));
-        await Assert.ThrowsAsync<LinkFault>(() => local.ApplyAsync(Site(), changes, [], stop));
+        await Assert.ThrowsAsync<LinkFault>(() => local.StageAsync(Site(), new(0, Weight: 100), changes, stop));
         Assert.Equal(first.Revision, Assert.Single(us.RowsOf(SystemTables.Staged)).Revision);
 
         await local.ApplyAsync(Site(), default, [], stop);

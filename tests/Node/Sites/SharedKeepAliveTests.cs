@@ -170,7 +170,7 @@ public sealed class SharedKeepAliveTests
 
     [Theory]
     [InlineData("newest", 0)]
-    [InlineData("merge", 2)]
+    [InlineData("merge", 4)]
     public async Task Keep_alive_counts_the_merged_rows_that_it_writes_against_the_disk(string rule, int times)
     {
         const int Length = 100_000;

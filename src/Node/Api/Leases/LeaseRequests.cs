@@ -39,11 +39,12 @@ internal static class LeaseRequests
             return answer;
         }
 
-        if (RoomForWrites.Refuse(node, entry, removesMany: true) is { } full)
+        if (RoomForWrites.Refuse(node, entry, removesMany: true, out var share) is { } full)
         {
             return new LeaseAnswer.NoRoom(full.Detail);
         }
 
+        using var room = share;
         return await node.Consensus.ProposeAsync(entry, Durability.Quorum, cancellation) is Proposal.Done
             ? answer
             : new LeaseAnswer.NotLeader();
