@@ -10,8 +10,11 @@ internal static class RoomForWrites
     // The reserve of a disk that is not low has room for so much history.
     private const long Harmless = 16 << 20;
 
-    // With less room, many writes of one long row each could fill the disk together.
-    private const long Ample = 2L << 30;
+    // With room for fewer of the longest rows, a batch of writes of one such row each could fill the disk.
+    private const long AmpleRows = 8 * BatchWrite.MaximumItems;
+
+    // A longer put makes a row that later writes must count.
+    private const int ShortPut = 4 << 10;
 
     private const string ToDo =
         "give the disk more room; or delete rows and then drop their history (raftctl compact, POST /v1/compact): "
@@ -40,9 +43,10 @@ internal static class RoomForWrites
         {
             // A short transaction can name many large rows.
             var spare = room?.Free - room?.Working ?? long.MaxValue;
-            return Growth.MayReplace(transaction, spare < Ample ? 0 : spare / 4)
-                ? RefuseRemoval(node, transaction, Harmless, out share)
-                : null;
+            var isCounted = spare < AmpleRows * node.Options.MaxValue
+                ? transaction.Length > ShortPut || Growth.MayReplace(transaction, 0)
+                : Growth.MayReplace(transaction, spare / 4);
+            return isCounted ? RefuseRemoval(node, transaction, Harmless, out share) : null;
         }
 
         if (!Growth.IsIn(transaction))
@@ -106,13 +110,14 @@ internal static class RoomForWrites
         var free = Math.Max(0, room.Free - node.Store.Unwritten);
         var most = Math.Max(Math.Max((free - room.Working) / 2, free / 8), least);
         using var rows = node.Store.Read();
-        return space.UnderWay.TryTake(Growth.Removes(transaction, rows, most), most, out share)
+        var growth = new List<RowGrowth>();
+        return space.UnderWay.TryTake(Growth.Removes(transaction, rows, most, growth), growth, most, out share)
             ? null
             : Full(
                 $"the disk of {space.Node}, which leads, has {ByteSize.Show(room.Free)} left for {space.Folder}: "
                 + "of rows that are removed or replaced one by one, which stay as history until that is dropped, "
                 + $"{ByteSize.Show(most)} may go at once, in all writes together; nothing was done: "
-                + "change less at once, "
+                + "try again, or change less at once, "
                 + "and drop history (raftctl compact, POST /v1/compact) before the next",
                 [new FullDisk(space.Node, space.Folder, room.Free, room.Reserve + room.Working)]);
     }

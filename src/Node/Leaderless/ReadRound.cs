@@ -17,7 +17,7 @@ internal sealed class ReadRound(
     private ReadOnlyMemory<byte> _mine = mine;
     private int _asked;
 
-    /// <summary>Hands the records over. A silent copy keeps the round for seconds, and must not keep them too.</summary>
+    /// <summary>Hands the records over. A silent copy keeps the round for seconds, and must not keep them.</summary>
     /// <returns>The records by copy; null for a copy that has not answered.</returns>
     public ReadOnlyMemory<byte>?[] TakeRecords()
     {

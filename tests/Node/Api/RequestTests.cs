@@ -112,7 +112,8 @@ public sealed class RequestTests
             request => CopyRowRequests.PutAsync(request, carts, key, row, ttlMs: null, isRepeated: null, default));
         await ExpectAsync(mayRead, request => CopyRowRequests.ReadAsync(request, carts, key, default, allVersions: false));
         await ExpectAsync(mayRead, request => ReadPath.RunAsync(request, new LockLookup("a")));
-        await ExpectAsync(mayRead && prefix == "", request => ConflictRequests.ListAsync(request, "carts", [], null, 1));
+        await ExpectAsync(
+            mayRead && prefix == "", request => ConflictRequests.ListAsync(request, "carts", [], null, 1));
         await ExpectAsync(mayRead && prefix == "", request => LeaseRequests.ReadAsync(request, 1));
         await ExpectAsync(mayRead && prefix == "", request => CopyTableRequests.SurveyAsync(request, "carts"));
         await ExpectAsync(true, request => ClusterRequests.ChangeMembersAsync(request, change: null, body: default));

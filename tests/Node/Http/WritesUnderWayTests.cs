@@ -30,4 +30,21 @@ public sealed class WritesUnderWayTests
         shares.ForEach(static share => share.Dispose());
         Assert.Null(RoomForWrites.Refuse(node.Services, append, removesMany: false, out _));
     }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Batch_counts_the_row_that_its_own_items_make_long(bool isOneRow)
+    {
+        var volume = new TestVolume(1 << 30, 100 << 20);
+        await using var node = await TestNode.LeaderAsync(options => options with { DiskReserve = 1 << 20 }, volume);
+        var appends = Enumerable.Range(0, 500).Select(item => EntryCodec.EncodeTransaction(Transaction.Of(
+            new Operation.Append("kv", BitConverter.GetBytes(isOneRow ? 0 : item), new byte[1000], null, 1 << 20))));
+
+        // No share is given back, as the items of a batch are applied together.
+        var refused = appends.Count(
+            append => RoomForWrites.Refuse(node.Services, append, removesMany: false, out _) is not null);
+
+        Assert.InRange(refused, isOneRow ? 300 : 0, isOneRow ? 450 : 0);
+    }
 }
