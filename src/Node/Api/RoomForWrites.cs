@@ -13,9 +13,6 @@ internal static class RoomForWrites
     // With room for fewer of the longest rows, a batch of writes of one such row each could fill the disk.
     private const long AmpleRows = 8 * BatchWrite.MaximumItems;
 
-    // A longer put makes a row that later writes must count.
-    private const int ShortPut = 4 << 10;
-
     private const string ToDo =
         "give the disk more room; or delete rows and then drop their history (raftctl compact, POST /v1/compact): "
         + "that still works, and writes go on by themselves once there is room";
@@ -43,10 +40,9 @@ internal static class RoomForWrites
         {
             // A short transaction can name many large rows.
             var spare = room?.Free - room?.Working ?? long.MaxValue;
-            var isCounted = spare < AmpleRows * node.Options.MaxValue
-                ? transaction.Length > ShortPut || Growth.MayReplace(transaction, 0)
-                : Growth.MayReplace(transaction, spare / 4);
-            return isCounted ? RefuseRemoval(node, transaction, Harmless, out share) : null;
+            return Growth.MayReplace(transaction, spare < AmpleRows * node.Options.MaxValue ? 0 : spare / 4)
+                ? RefuseRemoval(node, transaction, Harmless, out share)
+                : null;
         }
 
         if (!Growth.IsIn(transaction))
@@ -110,8 +106,7 @@ internal static class RoomForWrites
         var free = Math.Max(0, room.Free - node.Store.Unwritten);
         var most = Math.Max(Math.Max((free - room.Working) / 2, free / 8), least);
         using var rows = node.Store.Read();
-        var growth = new List<RowGrowth>();
-        return space.UnderWay.TryTake(Growth.Removes(transaction, rows, most, growth), growth, most, out share)
+        return space.UnderWay.TryTake(Growth.Removes(transaction, rows, most), most, out share)
             ? null
             : Full(
                 $"the disk of {space.Node}, which leads, has {ByteSize.Show(room.Free)} left for {space.Folder}: "

@@ -56,10 +56,8 @@ public static class Growth
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
     /// <param name="rows">The rows.</param>
     /// <param name="most">Where to stop counting.</param>
-    /// <param name="growth">Takes what it adds to single rows; null for no interest.</param>
     /// <returns>The sum; what is above <paramref name="most"/> may be short of it.</returns>
-    public static long Removes(
-        ReadOnlySpan<byte> transaction, IRowReader rows, long most, List<RowGrowth>? growth = null)
+    public static long Removes(ReadOnlySpan<byte> transaction, IRowReader rows, long most)
     {
         var reader = new SpanReader(transaction[EntryCodec.LengthPrefix..], "transaction");
         var kind = EntryCodec.ReadKind(ref reader);
@@ -74,11 +72,6 @@ public static class Growth
         var sum = 0L;
         foreach (var operation in All(read.Then.Concat(read.Else)).TakeWhile(_ => sum <= most))
         {
-            if (growth is not null && RowGrowth.Of(operation) is { } row)
-            {
-                growth.Add(row);
-            }
-
             sum += operation switch
             {
                 // A drop or a revocation must work on any disk, and such a row is short.

@@ -1,3 +1,4 @@
+using System.Text.Json;
 using RaftCluster.Node.Api;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Space;
@@ -32,19 +33,16 @@ public sealed class WritesUnderWayTests
     }
 
     [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task Batch_counts_the_row_that_its_own_items_make_long(bool isOneRow)
+    [InlineData(1_000_000, 500L << 20, true)]
+    [InlineData(10, 500L << 20, false)]
+    [InlineData(1_000_000, 500L << 30, false)]
+    public void Batch_waits_before_it_rewrites_much_of_what_it_wrote(int length, long spare, bool waits)
     {
-        var volume = new TestVolume(1 << 30, 100 << 20);
-        await using var node = await TestNode.LeaderAsync(options => options with { DiskReserve = 1 << 20 }, volume);
-        var appends = Enumerable.Range(0, 500).Select(item => EntryCodec.EncodeTransaction(Transaction.Of(
-            new Operation.Append("kv", BitConverter.GetBytes(isOneRow ? 0 : item), new byte[1000], null, 1 << 20))));
+        var put = $$"""{"op":"put","key":"k","value":"{{new string('x', length)}}"}""";
+        var appends = Enumerable.Repeat("""{"op":"append","key":"k","value":"x"}""", 100);
+        using var json = JsonDocument.Parse($$"""{"items":[{{put}},{{string.Join(',', appends)}}]}""");
+        Assert.Null(BatchWrite.Read(json.RootElement, 1 << 20, out var items));
 
-        // No share is given back, as the items of a batch are applied together.
-        var refused = appends.Count(
-            append => RoomForWrites.Refuse(node.Services, append, removesMany: false, out _) is not null);
-
-        Assert.InRange(refused, isOneRow ? 300 : 0, isOneRow ? 450 : 0);
+        Assert.Equal(waits ? 1 : 0, items.Count(new BatchGrowth(spare).MustWaitBefore));
     }
 }

@@ -27,6 +27,9 @@ internal sealed class BatchItem : Change
     /// <summary>What tells it from another item of the same key: a hash of its text; 0 when it has no key.</summary>
     public Hash128 Hash { get; }
 
+    /// <summary>The length of its text.</summary>
+    public int Length { get; private init; }
+
     /// <summary>The item as a transaction.</summary>
     public TransactionInput Input => _input;
 
@@ -94,7 +97,8 @@ internal sealed class BatchItem : Change
             return new Fault(Places.Join(read.Place, "op"), $"is {read.Head.Form.Name}: a batch writes; a transaction that reads is a request of its own");
         }
 
-        item = new BatchItem(input, only, key, key is null ? 0 : HashOf(JsonMarshal.GetRawUtf8Value(json)));
+        var text = JsonMarshal.GetRawUtf8Value(json);
+        item = new BatchItem(input, only, key, key is null ? 0 : HashOf(text)) { Length = text.Length };
         return null;
     }
 
