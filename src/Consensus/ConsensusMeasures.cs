@@ -60,6 +60,7 @@ public sealed class ConsensusMeasures
         Proposal.Overloaded => ProposalEnd.Overloaded,
         Proposal.TooNew => ProposalEnd.TooNew,
         Proposal.Unknown => ProposalEnd.Unknown,
+        Proposal.NoRoom => ProposalEnd.NoRoom,
         _ => throw new StateMachine.InvariantException($"a proposal has no answer like {answer}"),
     };
 }
@@ -84,6 +85,9 @@ public enum ProposalEnd
 
     /// <summary>Nobody can say.</summary>
     Unknown,
+
+    /// <summary>Refused: a disk had no room for it.</summary>
+    NoRoom,
 }
 
 /// <summary>What agreement has to say of itself at one moment, beside its <see cref="ConsensusStatus"/>, to who measures.</summary>

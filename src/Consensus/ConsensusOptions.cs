@@ -94,6 +94,9 @@ public sealed record ConsensusOptions
     /// <summary>The room on this node's disk, which leaders are told; null when that is not watched.</summary>
     public Func<Room>? Room { get; init; }
 
+    /// <summary>Looks at the disk at once, before a costly entry; null when <see cref="Room"/> is always new.</summary>
+    public Func<Room>? RoomNow { get; init; }
+
     /// <summary>Whether this node's disk is low: its log is cut sooner then.</summary>
     public bool IsLow => Room is { } room && room().IsLow;
 

@@ -11,6 +11,9 @@ public interface IProposer
     /// </summary>
     IReadOnlyList<MemberStatus> VotersWithoutRoom => [];
 
+    /// <summary>On a leader, the greatest <see cref="EntryCost"/> of a transaction that the disks take now.</summary>
+    long MostCost => long.MaxValue;
+
     /// <summary>
     /// Proposes one transaction on this node, which must be the leader. It shares its log entry with whatever else
     /// waits at that moment.
@@ -91,6 +94,12 @@ public abstract record Proposal
     /// <param name="Needed">The state version that it needs.</param>
     /// <param name="Current">The cluster's.</param>
     public sealed record TooNew(int Needed, int Current) : Proposal;
+
+    /// <summary>Refused: a disk had no room for it at its turn. Nothing was appended.</summary>
+    /// <param name="Node">Whose disk it is: the leader's, or that of a voter without whom there is no majority.</param>
+    /// <param name="Free">Its free bytes.</param>
+    /// <param name="Most">The <see cref="EntryCost"/> that it takes; null when it is too low for any growth.</param>
+    public sealed record NoRoom(string Node, long Free, long? Most) : Proposal;
 
     /// <summary>Nobody can say: it may be in some logs and may yet be committed, or not.</summary>
     /// <param name="Why">What cut the answer off, in a few words.</param>

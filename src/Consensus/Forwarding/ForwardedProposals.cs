@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Consensus.Forwarding;
 internal static class ForwardedProposals
 {
     /// <summary>Proposes what is in a frame.</summary>
-    /// <returns>For each batch what became of its transactions.</returns>
+    /// <returns>For each batch what became of its transactions; null when none was taken.</returns>
     public static async ValueTask<Proposal[]?[]> ProposeAsync(Proposer proposer, ProposalBatch[] batches, TimeProvider time)
     {
         using var limits = new Limits(time);
@@ -20,7 +20,23 @@ internal static class ForwardedProposals
         }
 
         proposer.ProposeWaiting();
-        return await Task.WhenAll(asked).ConfigureAwait(false);
+        return Array.ConvertAll(await Task.WhenAll(asked).ConfigureAwait(false), WithoutRefusalsForRoom);
+    }
+
+    /// <summary>
+    /// Frames have no word for a full disk. A batch that is refused whole comes again as a request, and gets the reason
+    /// then. An item among others may be sent again.
+    /// </summary>
+    private static Proposal[]? WithoutRefusalsForRoom(Proposal[] answers)
+    {
+        if (!Array.Exists(answers, static answer => answer is Proposal.NoRoom))
+        {
+            return answers;
+        }
+
+        return Array.TrueForAll(answers, static answer => answer is Proposal.NoRoom)
+            ? null
+            : Array.ConvertAll(answers, static one => one is Proposal.NoRoom ? new Proposal.Overloaded() : one);
     }
 
     /// <summary>One limit for all batches that may wait as long: most of a frame's may.</summary>

@@ -41,6 +41,9 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
     public IReadOnlyList<MemberStatus> VotersWithoutRoom => _parts.Report.VotersWithoutRoom;
 
     /// <inheritdoc/>
+    public long MostCost => Core.Proposer.Room?.Most ?? long.MaxValue;
+
+    /// <inheritdoc/>
     public long LedTerm => Core.Known.LedTerm;
 
     /// <inheritdoc cref="ConfigurationWatch.Removed"/>

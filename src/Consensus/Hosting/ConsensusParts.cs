@@ -54,6 +54,12 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
         core.Committed = applying.Wake;
         progress.Applied.OnWait = revisions.OnWait = applying.Hurry;
         Forwarder = new ProposalForwarder(core.Peers, options);
+        if (options.Room is { } room)
+        {
+            var roomNow = options.RoomNow ?? room;
+            core.Proposer.Room = new EntryRoom(
+                options.Self.Id, rows, anew => anew ? roomNow() : room(), core.Peers.RoomOfMajority);
+        }
 
         // Snapshots.
         var snapshotRate = SnapshotRate = new ByteRate(

@@ -66,7 +66,9 @@ internal sealed partial class RaftCore : IAsyncDisposable
         Versions = new StateVersionGate(
             options, log, progress, lists, () => raft.LeadsWithCommit, () => storage.Applied.Revision, time);
         var matches = new VoterMatches(peers, () => votes.Term);
-        Proposer = new Proposer(raft, log, () => persistent.LeaderTerm, Versions, matches, options, time);
+        Proposer = new Proposer(
+            raft, log, () => persistent.LeaderTerm, () => storage.Applied.Index >= progress.Committed, Versions,
+            matches, options, time);
         var states = States = new StateComparison(() => storage.Applied, options.Measures, stop);
 
         // Elections.

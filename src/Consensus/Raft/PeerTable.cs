@@ -56,6 +56,30 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
         return null;
     }
 
+    /// <summary>
+    /// The voter with the least room in the majority that has the most; null when none of that majority says.
+    /// </summary>
+    public (string Node, PeerRoom Room)? RoomOfMajority()
+    {
+        var voters = Voters;
+        (string Node, PeerRoom Room)? found = null;
+        foreach (var voter in voters)
+        {
+            // A minority may have less.
+            if (voter.Room is { } room
+                && voters.Count(other => other.Room is { } theirs && !HasLess(room, theirs)) > (voters.Length - 1) / 2
+                && (found is null || HasLess(room, found.Value.Room)))
+            {
+                found = (voter.Member.Id, room);
+            }
+        }
+
+        return found;
+
+        static bool HasLess(PeerRoom one, PeerRoom other) =>
+            one.IsLow == other.IsLow ? one.Free < other.Free : one.IsLow;
+    }
+
     /// <summary>What the table would be under another configuration: who stays the same is the same object.</summary>
     public Peers Under(ClusterConfiguration configuration)
     {

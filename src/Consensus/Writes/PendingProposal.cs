@@ -12,6 +12,12 @@ internal sealed class PendingProposal(ReadOnlyMemory<byte> transaction, Durabili
 
     public Durability Durability => durability;
 
+    /// <inheritdoc cref="EntryCost.WorstOf(ReadOnlySpan{byte})"/>
+    public long WorstCost { get; init; }
+
+    /// <summary>Why the entry that it was judged for leaves it out; null when it is not refused.</summary>
+    public Proposal.NoRoom? Refusal { get; set; }
+
     /// <summary>The batch it travels in; null while it waits.</summary>
     public Batch? Batch
     {

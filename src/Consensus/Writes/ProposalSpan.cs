@@ -59,6 +59,7 @@ internal static class ProposalSpan
         Proposal.NotLeader => "not-leader",
         Proposal.Overloaded => "overloaded",
         Proposal.TooNew => "too-new",
+        Proposal.NoRoom => "no-room",
         _ => "unknown",
     };
 }

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Runtime.InteropServices;
 using DotNext.Net.Cluster.Consensus.Raft;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Raft;
@@ -14,14 +15,16 @@ namespace RaftCluster.Node.Consensus.Writes;
 /// <param name="raft">The library's node.</param>
 /// <param name="log">The log.</param>
 /// <param name="leaderTerm">The term this node leads in.</param>
+/// <param name="isApplied">Whether all that is committed is applied here.</param>
 /// <param name="versions">Sees that entries of a version may be proposed; says why they may not.</param>
 /// <param name="matches">What the voters have on their disks.</param>
 /// <param name="options">The bounds.</param>
 /// <param name="time">The clock.</param>
-internal sealed class Proposer(
+internal sealed partial class Proposer(
     RaftNode raft,
     IRaftLog log,
     Func<long> leaderTerm,
+    Func<bool> isApplied,
     StateVersionGate versions,
     VoterMatches matches,
     ConsensusOptions options,
@@ -40,6 +43,9 @@ internal sealed class Proposer(
 #endif
 
     private bool IsDrained => _underWay == 0 && _waiting.Count == 0;
+
+    /// <summary>Keeps entries within the room on the disks; null when that is not watched.</summary>
+    public EntryRoom? Room { get; set; }
 
     /// <summary>Whether it takes nothing.</summary>
     public bool IsPaused => _paused;
@@ -89,7 +95,10 @@ internal sealed class Proposer(
             }
         }
 
-        var pending = new PendingProposal(transaction, durability);
+        var pending = new PendingProposal(transaction, durability)
+        {
+            WorstCost = Room is null ? 0 : EntryCost.WorstOf(transaction.Span),
+        };
         taken?.Invoke(pending);
         lock (_gate)
         {
@@ -208,47 +217,14 @@ internal sealed class Proposer(
     /// <summary>Proposes what waits, as far as there is room for more entries under way.</summary>
     public void ProposeWaiting()
     {
-        while (TakeBatch() is { } batch)
+        while (TakeSlot() is { } next)
         {
-            _ = ReplicateAsync(batch);
-        }
-    }
-
-    private Batch? TakeBatch()
-    {
-        lock (_gate)
-        {
-            if (_underWay >= options.MaximumBatchesUnderWay || _waiting.Count == 0)
+            // Outside the lock, since it may read rows.
+            var judged = Room?.Judge(CollectionsMarshal.AsSpan(next), isApplied()) ?? next.Count;
+            if (TakeBatch(CollectionsMarshal.AsSpan(next)[..judged]) is { } batch)
             {
-                return null;
+                _ = ReplicateAsync(batch);
             }
-
-            _underWay++;
-            var taken = new List<PendingProposal>(_waiting.Count);
-            var bytes = 0L;
-            while (taken.Count < EntryCodec.MaximumTransactions && _waiting.TryPeek(out var next)
-                && (taken.Count == 0 || bytes + next.Transaction.Length <= options.MaximumBatchBytes))
-            {
-                taken.Add(_waiting.Dequeue());
-                bytes += next.Transaction.Length;
-            }
-
-            _waitingBytes -= bytes;
-            var batch = new Batch(RequestId.From(Guid.NewGuid()), [.. taken]);
-#if CHAOS
-            if (Mutant.Is(Mutant.ShareRequestId))
-            {
-                batch = new Batch(_shared ?? batch.Id, batch.Proposals);
-                _shared = _shared is null ? batch.Id : null;
-            }
-
-#endif
-            foreach (var proposal in batch.Proposals)
-            {
-                proposal.Batch = batch;
-            }
-
-            return batch;
         }
     }
 
@@ -344,41 +320,6 @@ internal sealed class Proposer(
 
             ProposeWaiting();
         }
-    }
-
-    private void GiveUp(PendingProposal pending)
-    {
-        lock (_gate)
-        {
-            if (pending.Batch is null)
-            {
-                Forget(pending);
-                return;
-            }
-        }
-
-        if (pending.TrySetResult(new Proposal.Unknown("not committed within the caller's deadline")))
-        {
-            Abandon(pending.Batch);
-        }
-    }
-
-    /// <summary>Takes a proposal that still waits out of the queue: it is certain that it never was proposed.</summary>
-    private void Forget(PendingProposal pending)
-    {
-        var before = _waiting.Count;
-        for (var at = 0; at < before; at++)
-        {
-            var next = _waiting.Dequeue();
-            if (next != pending)
-            {
-                _waiting.Enqueue(next);
-            }
-        }
-
-        _waitingBytes -= pending.Transaction.Length;
-        pending.TrySetResult(new Proposal.Overloaded());
-        TellDrained();
     }
 
     private void TellDrained()

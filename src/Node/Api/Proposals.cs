@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consistency;
-using RaftCluster.Node.Space;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
@@ -63,16 +62,13 @@ internal static class Proposals
             }
 
             var (transaction, mayRemove) = (plan.Transaction, change.RemovesMany || change.PutsOnLease);
-            WritesUnderWay.Share share = default;
             if (!change.FreesHistory
                 && (node.MemoryForWrites.Refuse(node, transaction.Span, mayRemove)
-                    ?? RoomForWrites.Refuse(node, transaction.Span, change.RemovesMany, out share)) is { } full)
+                    ?? RoomForWrites.Refuse(node, transaction.Span)) is { } full)
             {
                 // What was done under its key before is still told.
                 return (key is null ? null : await CatchUpAsync(request, key, deadline)) ?? new Decision(null, full);
             }
-
-            using var room = share;
 
             // Held items of a batch keep their order, so none of them waits for a turn.
             var proposal = !held && change.RemovesMany
@@ -84,6 +80,12 @@ internal static class Proposals
             {
                 held = false;
                 continue;
+            }
+
+            if (proposal is Proposal.NoRoom && key is not null
+                && await CatchUpAsync(request, key, deadline) is { } kept)
+            {
+                return kept;
             }
 
             if (!IsTableChanged(proposal))

@@ -147,6 +147,7 @@ internal static class Refusals
             + "('raftctl status' shows them); nothing was done")
         { Retryable = true },
         Proposal.Overloaded => new Problem(ProblemCode.Overloaded, "too many writes wait already; nothing was done") { Retryable = true },
+        Proposal.NoRoom full => RoomForWrites.RefusalOf(full),
         Proposal.Unknown unknown => new Problem(ProblemCode.CommitTimeout, $"the write may or may not be applied: {unknown.Why}")
         {
             Outcome = ProblemOutcome.Unknown,

@@ -1,18 +1,14 @@
 using RaftCluster.Node.Configuration;
-using RaftCluster.Node.Space;
+using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Whether the leader takes a write, as far as room on disks goes.</summary>
+/// <summary>
+/// Refuses writes for lack of room on disks. What a write costs is judged at its turn, when its entry is made.
+/// </summary>
 internal static class RoomForWrites
 {
-    // The reserve of a disk that is not low has room for so much history.
-    private const long Harmless = 16 << 20;
-
-    // With room for fewer of the longest rows, a batch of writes of one such row each could fill the disk.
-    private const long AmpleRows = 8 * BatchWrite.MaximumItems;
-
     private const string ToDo =
         "give the disk more room; or delete rows and then drop their history (raftctl compact, POST /v1/compact): "
         + "that still works, and writes go on by themselves once there is room";
@@ -23,36 +19,17 @@ internal static class RoomForWrites
     /// </summary>
     /// <param name="node">This node, which leads.</param>
     /// <param name="transaction">What the write is to propose, not framed.</param>
-    /// <param name="removesMany">Whether it may remove more rows than a disk that is not low has room for.</param>
-    /// <param name="share">To be disposed when the write is applied or given up.</param>
     /// <returns>Null when it is taken.</returns>
-    public static Problem? Refuse(
-        NodeServices node, ReadOnlySpan<byte> transaction, bool removesMany, out WritesUnderWay.Share share)
+    public static Problem? Refuse(NodeServices node, ReadOnlySpan<byte> transaction)
     {
-        share = default;
         var room = node.Space?.Look();
         var own = room is { IsLow: true } low
             ? new FullDisk(node.Space!.Node, node.Space.Folder, low.Free, low.Reserve + low.Working)
             : null;
         var others = own is null ? node.Consensus.VotersWithoutRoom : [];
-        var hasRoom = own is null && others.Count == 0;
-        if (hasRoom && !removesMany)
+        if ((own is null && others.Count == 0) || !Growth.IsIn(transaction))
         {
-            // A short transaction can name many large rows.
-            var spare = room?.Free - room?.Working ?? long.MaxValue;
-            return Growth.MayReplace(transaction, spare < AmpleRows * node.Options.MaxValue ? 0 : spare / 4)
-                ? RefuseRemoval(node, transaction, Harmless, out share)
-                : null;
-        }
-
-        if (!Growth.IsIn(transaction))
-        {
-            return own is null && !removesMany ? null : RefuseRemoval(node, transaction, least: 0, out share);
-        }
-
-        if (hasRoom)
-        {
-            return RefuseRemoval(node, transaction, Harmless, out share);
+            return null;
         }
 
         if (own is not null)
@@ -73,48 +50,29 @@ internal static class RoomForWrites
     /// <summary>Why this node has no room to apply so many bytes from another site at once; null when it has.</summary>
     public static string? RefuseMerge(NodeServices node, ReadOnlySpan<byte> transaction, long bytes)
     {
-        if (Refuse(node, transaction, removesMany: false, out var share) is { } full)
+        if (Refuse(node, transaction) is { } full)
         {
             return full.Detail;
         }
 
-        share.Dispose();
-
-        // A merged row is stored beside its record, and both pass through temporary files with their history.
-        var needed = 12 * bytes;
-        return node.Space?.Look() is { } room && needed > Math.Max(Harmless, room.Free)
-            ? $"the disk of {node.Space.Node}, which leads, has {ByteSize.Show(room.Free)} left. A transaction has "
-                + $"{ByteSize.Show(bytes)} or more with the rows that it replaces, and needs 14 times as much free: "
-                + "give the disk more room"
+        // A little more than its turn counts, so that no link stages changes in vain.
+        return (EntryCost.PerMergedByte + 1) * bytes > node.Consensus.MostCost
+            ? $"the disks have too little room. A transaction has {ByteSize.Show(bytes)} or more with the rows that it "
+                + "replaces, and needs 14 times as much free, beside the working room: give the disks more room"
             : null;
     }
 
-    /// <summary>
-    /// What is removed row by row stays as history until that is dropped: more of it at once than there is room for would fill the disk.
-    /// A part of what is left may always go, so that a disk that is low can be cleared.
-    /// </summary>
-    private static Problem? RefuseRemoval(
-        NodeServices node, ReadOnlySpan<byte> transaction, long least, out WritesUnderWay.Share share)
+    /// <summary>The refusal of a write that a disk had no room for at its turn.</summary>
+    public static Problem RefusalOf(Proposal.NoRoom full)
     {
-        share = default;
-        if (node.Space is not { } space)
-        {
-            return null;
-        }
-
-        var room = space.Look();
-        var free = Math.Max(0, room.Free - node.Store.Unwritten);
-        var most = Math.Max(Math.Max((free - room.Working) / 2, free / 8), least);
-        using var rows = node.Store.Read();
-        return space.UnderWay.TryTake(Growth.Removes(transaction, rows, most), most, out share)
-            ? null
-            : Full(
-                $"the disk of {space.Node}, which leads, has {ByteSize.Show(room.Free)} left for {space.Folder}: "
-                + "of rows that are removed or replaced one by one, which stay as history until that is dropped, "
-                + $"{ByteSize.Show(most)} may go at once, in all writes together; nothing was done: "
-                + "try again, or change less at once, "
-                + "and drop history (raftctl compact, POST /v1/compact) before the next",
-                [new FullDisk(space.Node, space.Folder, room.Free, room.Reserve + room.Working)]);
+        var left = $"the disk of {full.Node} has {ByteSize.Show(full.Free)} left";
+        return Full(
+            full.Most is { } most
+                ? $"{left}: of rows that are removed or replaced one by one, which stay as history until that is "
+                    + $"dropped, {ByteSize.Show(most)} may go at once; nothing was done: change less at once, "
+                    + "and drop history (raftctl compact, POST /v1/compact) before the next"
+                : $"{left}, which is below its reserve (--disk-reserve); nothing was done: {ToDo}",
+            [new FullDisk(full.Node, null, full.Free, null)]);
     }
 
     private static Problem Full(string detail, IReadOnlyList<FullDisk> disks) =>

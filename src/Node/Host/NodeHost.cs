@@ -116,7 +116,13 @@ internal sealed partial class NodeHost(
             // Its libraries are loaded with it, and only then.
             using IDisposable? traces = options.Otlp is null ? null : StartTraces(options, logging, time);
             await using var consensus = ConsensusNode.Open(
-                OptionsOf(options) with { Room = () => space.Room, Measures = diagnosis.Metrics.Consensus }, storage, logging, time);
+                OptionsOf(options) with
+                {
+                    Room = () => space.Room,
+                    RoomNow = space.LookNow,
+                    Measures = diagnosis.Metrics.Consensus,
+                },
+                storage, logging, time);
             return await ServeAsync(storage.Rows, space, consensus, audit);
         }
         catch (StorageException damaged) when (damaged.Fault == StorageFault.Corrupt)

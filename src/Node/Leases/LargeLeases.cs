@@ -6,8 +6,8 @@ using RaftCluster.StateMachine.Leases;
 namespace RaftCluster.Node.Leases;
 
 /// <summary>
-/// Removes the rows of a lease in steps, if its end would not fit into memory. Such a lease grew under 0.2.0, or on
-/// nodes with more memory.
+/// Removes the rows of a lease in steps, if its end would not fit into memory or on the disk. A lease with too many
+/// keys grew under 0.2.0, or on nodes with more memory.
 /// </summary>
 /// <param name="consensus">Proposes the steps.</param>
 /// <param name="store">The rows.</param>
@@ -29,11 +29,14 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
     /// <param name="id">The lease.</param>
     /// <param name="term">The term in which it ran out; 0 when it is revoked.</param>
     /// <param name="cancellation">Gives up.</param>
+    /// <param name="room">The <see cref="EntryCost"/> that a step, and the end, may have.</param>
     /// <returns>Null when the lease can be ended now; otherwise the answer for its end.</returns>
-    public async ValueTask<Proposal?> TrimAsync(long id, long term, CancellationToken cancellation)
+    public async ValueTask<Proposal?> TrimAsync(
+        long id, long term, CancellationToken cancellation, long room = long.MaxValue)
     {
         // Puts that are under way together can take a lease a little beyond the budget.
-        for (var most = budget + (budget / 8); NextStep(id, term, most) is { } step; most = Math.Min(budget, Step))
+        var most = budget + (budget / 8);
+        for (; NextStep(id, term, most, room) is { } step; most = Math.Min(budget, Step))
         {
             var entry = EntryCodec.EncodeTransaction(Transaction.Of(step));
             entry = Fences.IsEmpty ? entry : EntryCodec.EncodeFramed(null, Fences.AsSpan(), entry);
@@ -51,6 +54,9 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
                 case Proposal.TooNew:
                     // A member of 0.2.0 knows no steps.
                     return null;
+                case Proposal.NoRoom when term > 0:
+                    // No client waits for an expiry, and the keeper goes on from here.
+                    return answer;
                 default:
                     return Conclude(answer);
             }
@@ -72,15 +78,17 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
         _ => new Proposal.Unknown("only some rows of the lease were removed"),
     };
 
-    /// <returns>Null when the lease's keys need no more than <paramref name="most"/>.</returns>
-    private Operation.TrimLease? NextStep(long id, long term, long most)
+    /// <returns>Null when the lease's keys need no more than <paramref name="most"/>, and its rows fit.</returns>
+    private Operation.TrimLease? NextStep(long id, long term, long most, long room)
     {
         using var view = store.Read();
         var (rows, memory) = (ImmutableArray.CreateBuilder<RowName>(), 0L);
+        var cost = room < long.MaxValue ? new EntryCost(view, room) : null;
         foreach (var row in view.RowsOfLease(id).Where(static row => row.Table != SystemTables.Locks))
         {
             memory += RemovalMemory.OfLeasedRow(row.Key.Length);
-            if (memory > most && rows.Count > 0)
+            cost?.Remove(row);
+            if ((memory > most || cost?.Bytes > room) && rows.Count > 0)
             {
                 return view.Get(SystemTables.Leases, LeaseRecord.KeyOf(id), view.Position.Revision) is { } lease
                     ? new Operation.TrimLease(id, lease.Created, term, rows.ToImmutable())

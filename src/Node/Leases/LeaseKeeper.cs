@@ -178,17 +178,7 @@ public sealed partial class LeaseKeeper : ILeaseListener, IAsyncDisposable
             Load(tenure);
             await KeepDeadlinesAsync(tenure).ConfigureAwait(false);
             await WaitForSiteId(tenure.Over).ConfigureAwait(false);
-            while (true)
-            {
-                await tenure.WaitForDueAsync().ConfigureAwait(false);
-                while (TakeDue(tenure) is { Count: > 0 } due)
-                {
-                    foreach (var together in due.Count == 1 ? [due] : Divide(due))
-                    {
-                        await EndAsync(tenure, together).ConfigureAwait(false);
-                    }
-                }
-            }
+            await await Task.WhenAny(EndDueAsync(tenure), EndPostponedAsync(tenure)).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (tenure.IsOver)
         {
@@ -208,82 +198,6 @@ public sealed partial class LeaseKeeper : ILeaseListener, IAsyncDisposable
         {
             tenure.Load(leases, Now);
             Arm();
-        }
-    }
-
-    private List<DueLease> TakeDue(Tenure tenure)
-    {
-        lock (_gate)
-        {
-            var due = tenure.IsOver ? [] : tenure.Book.TakeDue(Now, MostAtOnce);
-            Arm();
-            return due;
-        }
-    }
-
-    /// <summary>Parts leases so that each part but a single lease has <see cref="LeaseRecord.MaximumRows"/> at most.</summary>
-    /// <remarks>Rows count by the memory that their removal takes, so a long key counts as several.</remarks>
-    private List<List<DueLease>> Divide(List<DueLease> leases)
-    {
-        var (parts, memory) = (new List<List<DueLease>>(), 0L);
-        using var view = _store.Read();
-        foreach (var lease in leases)
-        {
-            var own = view.RowsOfLease(lease.Id).Take(LeaseRecord.MaximumRows)
-                .Sum(static row => RemovalMemory.OfLeasedRow(row.Key.Length));
-            if (parts.Count == 0 || memory + own > LargeLeases.Step)
-            {
-                parts.Add([]);
-                memory = 0;
-            }
-
-            parts[^1].Add(lease);
-            memory += own;
-        }
-
-        return parts;
-    }
-
-    /// <summary>Has leases ended, or finds out that they are not.</summary>
-    private async Task EndAsync(Tenure tenure, List<DueLease> leases)
-    {
-        var steps = new LargeLeases(_consensus, _store, Budget);
-        while (leases.Count > 0)
-        {
-            using var limit = new CancellationTokenSource(ProposalTimeout, _time);
-            using var expiry = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, tenure.Over);
-            var end = EntryCodec.EncodeTransaction(Transaction.Of(DueLease.End(leases, tenure.Term)));
-            var stopped = leases is [var alone]
-                ? await steps.TrimAsync(alone.Id, tenure.Term, expiry.Token).ConfigureAwait(false)
-                : null;
-            switch (stopped ?? steps.Conclude(
-                await _consensus.ProposeAsync(end, Durability.Quorum, expiry.Token).ConfigureAwait(false)))
-            {
-                case Proposal.Done:
-                    lock (_gate)
-                    {
-                        leases.ForEach(lease => tenure.Ended(lease.Id, lease.Created));
-                    }
-
-                    return;
-                case Proposal.NotLeader or Proposal.Overloaded or Proposal.TooNew:
-                    // Certainly not in any log: until it is tried again, a keep-alive still counts.
-                    lock (_gate)
-                    {
-                        tenure.Book.PutBack(leases, Now + Pause);
-                        Arm();
-                    }
-
-                    return;
-                default:
-                    await Task.Delay(Pause, _time, tenure.Over).ConfigureAwait(false);
-                    lock (_gate)
-                    {
-                        leases.RemoveAll(lease => !tenure.Book.IsEnding(lease));
-                    }
-
-                    break;
-            }
         }
     }
 

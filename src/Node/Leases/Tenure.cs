@@ -1,3 +1,5 @@
+using System.Threading.Channels;
+
 namespace RaftCluster.Node.Leases;
 
 /// <summary>What a leader knows of the leases, for as long as it leads in one term. All but the tasks is guarded by the keeper's lock.</summary>
@@ -15,6 +17,9 @@ internal sealed class Tenure(long term)
     public long Term => term;
 
     public LeaseBook Book { get; } = new();
+
+    /// <summary>The leases whose time is over, and whose rows wait for room on the disks.</summary>
+    public Channel<DueLease> Postponed { get; } = Channel.CreateUnbounded<DueLease>();
 
     /// <summary>When the timer is set to go off; null when it is not set.</summary>
     public TimeSpan? Armed { get; set; }

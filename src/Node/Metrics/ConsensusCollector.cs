@@ -9,7 +9,8 @@ namespace RaftCluster.Node.Metrics;
 /// <summary>Who leads, how far each is, and what agreement counted.</summary>
 internal sealed class ConsensusCollector(NodeOptions options, History history, IClusterStatus consensus, ConsensusMeasures measures) : ICollector
 {
-    private static readonly string[] _ends = ["done", "accepted", "not_leader", "overloaded", "too_new", "unknown"];
+    private static readonly string[] _ends =
+        ["done", "accepted", "not_leader", "overloaded", "too_new", "unknown", "no_room"];
 
     /// <inheritdoc/>
     public ValueTask CollectAsync(Sheet sheet, CancellationToken cancellation)

@@ -50,7 +50,9 @@ internal static class Series
     public static readonly SeriesDefinition SyncedIndex = Gauge("raftcluster_log_synced_index", "The last entry that is on the node's disk.");
     public static readonly SeriesDefinition Revision = Gauge("raftcluster_revision", "The newest revision of the rows.");
     public static readonly SeriesDefinition OldestRevision = Gauge("raftcluster_oldest_revision", "The oldest revision that can be read.");
-    public static readonly SeriesDefinition Proposals = Counter("raftcluster_proposals_total", "Writes that were proposed to this node as leader, by how that ended.", 6, "outcome");
+    public static readonly SeriesDefinition Proposals = Counter(
+        "raftcluster_proposals_total", "Writes that were proposed to this node as leader, by how that ended.", 7,
+        "outcome");
     public static readonly SeriesDefinition ProposalsPending = Gauge("raftcluster_proposals_pending", "Writes that wait to be put into an entry.");
     public static readonly SeriesDefinition ProposalBytesPending = Gauge("raftcluster_proposals_pending_bytes", "The bytes of the writes that wait to be put into an entry.");
     public static readonly SeriesDefinition CommitDuration = Histogram("raftcluster_commit_duration_seconds", "From an entry's place in the leader's log to its commit, disks and network of a majority included; leader only.", _disk);

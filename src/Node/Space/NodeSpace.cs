@@ -67,9 +67,6 @@ public sealed partial class NodeSpace : IAsyncDisposable
 
     private TimeSpan Age => _time.GetElapsedTime(Interlocked.Read(ref _lookedAt));
 
-    /// <summary>The writes that will take room which the disk does not show yet.</summary>
-    internal WritesUnderWay UnderWay { get; } = new();
-
     /// <summary>The room as it was within <see cref="Fresh"/>, for who is about to write.</summary>
     public Room Look()
     {
@@ -78,6 +75,13 @@ public sealed partial class NodeSpace : IAsyncDisposable
             LookOnce(Fresh);
         }
 
+        return Room;
+    }
+
+    /// <summary>The room as it is now.</summary>
+    public Room LookNow()
+    {
+        LookOnce(TimeSpan.Zero);
         return Room;
     }
 

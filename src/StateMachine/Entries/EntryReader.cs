@@ -30,9 +30,24 @@ public ref struct EntryReader
         }
 
         _left--;
-        var length = _reader.U32("transaction length");
-        var reader = _reader.Narrow(length, "transaction");
-        var kind = EntryCodec.ReadKind(ref reader, Header.Format);
+        transaction = Read(ref _reader, Header.Format);
+        return true;
+    }
+
+    /// <summary>Reads a transaction that is in no entry yet.</summary>
+    /// <param name="transaction">What <see cref="EntryCodec"/> encoded, framed or not.</param>
+    /// <exception cref="InvariantException">It is malformed.</exception>
+    public static TransactionView ReadAlone(ReadOnlySpan<byte> transaction)
+    {
+        var reader = new SpanReader(transaction, "transaction");
+        return Read(ref reader, EntryCodec.Format);
+    }
+
+    private static TransactionView Read(scoped ref SpanReader entry, byte format)
+    {
+        var length = entry.U32("transaction length");
+        var reader = entry.Narrow(length, "transaction");
+        var kind = EntryCodec.ReadKind(ref reader, format);
         TransactionFrame? frame = null;
         if (kind == CommandKind.Framed)
         {
@@ -40,13 +55,13 @@ public ref struct EntryReader
             kind = (CommandKind)reader.U8("framed command kind");
         }
 
-        transaction = kind switch
+        return kind switch
         {
             CommandKind.Transaction => new TransactionView(TransactionCodec.Read(ref reader), frame),
-            CommandKind.Clear when Header.Format >= EntryFormats.OfClearings => new TransactionView(ClearingCodec.Read(ref reader), frame),
+            CommandKind.Clear when format >= EntryFormats.OfClearings =>
+                new TransactionView(ClearingCodec.Read(ref reader), frame),
             _ => ReadCommand(ref reader, kind, frame),
         };
-        return true;
     }
 
     /// <summary>Reads the next put or delete without a frame. It passes over all else, which costs objects to read.</summary>

@@ -5,94 +5,30 @@ namespace RaftCluster.StateMachine;
 /// <summary>Tells transactions that make rows from those that make room, or only read.</summary>
 public static class Growth
 {
-    // No row is longer, and no operation shorter.
-    private const long LongestRow = 6 << 20;
-    private const int ShortestOperation = 4;
-
     /// <summary>Whether a transaction may make or rewrite rows: in either branch it puts, patches, adds, or makes a lease or a lock.</summary>
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
     /// <exception cref="InvariantException">It is framed, or not a transaction.</exception>
     public static bool IsIn(ReadOnlySpan<byte> transaction)
     {
-        var reader = new SpanReader(transaction[EntryCodec.LengthPrefix..], "transaction");
-        switch (EntryCodec.ReadKind(ref reader))
-        {
-            case CommandKind.Put:
-                return true;
-            case CommandKind.Delete or CommandKind.DeleteRange:
-                return false;
-            case CommandKind.Clear:
-                return ClearingCodec.Read(ref reader).First.Then.Any(Grows);
-            case CommandKind.Transaction:
-                var read = TransactionCodec.Read(ref reader);
-                return read.Then.Any(Grows) || read.Else.Any(Grows);
-            default:
-                throw new InvariantException("whether a transaction grows is asked before it is framed");
-        }
+        var read = EntryReader.ReadAlone(transaction);
+        Invariant.Holds(read.Frame is null, "whether a transaction grows is asked before it is framed");
+        return read.Kind == CommandKind.Put || OperationsOf(read).Any(Grows);
     }
 
-    /// <summary>
-    /// Whether a transaction has enough operations to replace so many bytes, were its rows the largest.
-    /// </summary>
-    /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
-    /// <param name="bytes">The bytes.</param>
-    public static bool MayReplace(ReadOnlySpan<byte> transaction, long bytes)
+    /// <summary>Whether a transaction may make or rewrite rows in the tables of users.</summary>
+    public static bool IsOfUsersRows(in TransactionView transaction) => transaction.Kind == CommandKind.Put
+        ? !SystemTables.IsSystem(transaction.Table)
+        : OperationsOf(transaction).Where(Grows).Any(static operation =>
+            operation is Operation.MergeChanges { Changes.IsEmpty: false } or Operation.Upload
+            || !SystemTables.IsSystem(operation.Table));
+
+    /// <summary>The operations of all branches. Of a clearing, those beside the removal of its range.</summary>
+    internal static IEnumerable<Operation> OperationsOf(in TransactionView transaction) => transaction switch
     {
-        var reader = new SpanReader(transaction[EntryCodec.LengthPrefix..], "transaction");
-        var most = Math.Min(transaction.Length / ShortestOperation, Transaction.MaximumOperations);
-        if (EntryCodec.ReadKind(ref reader) != CommandKind.Transaction || most * LongestRow <= bytes)
-        {
-            return false;
-        }
-
-        var read = TransactionCodec.Read(ref reader);
-        return All(read.Then.Concat(read.Else)).Count() * LongestRow > bytes;
-    }
-
-    /// <summary>
-    /// About how many bytes of rows a transaction removes or replaces: they stay on the disk as history until
-    /// that is dropped, so they take as much room again at first.
-    /// </summary>
-    /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
-    /// <param name="rows">The rows.</param>
-    /// <param name="most">Where to stop counting.</param>
-    /// <returns>The sum; what is above <paramref name="most"/> may be short of it.</returns>
-    public static long Removes(ReadOnlySpan<byte> transaction, IRowReader rows, long most)
-    {
-        var reader = new SpanReader(transaction[EntryCodec.LengthPrefix..], "transaction");
-        var kind = EntryCodec.ReadKind(ref reader);
-        if (kind == CommandKind.Clear)
-        {
-            return 0; // They stay where they are until there is room.
-        }
-
-        var read = kind == CommandKind.Transaction
-            ? TransactionCodec.Read(ref reader)
-            : Transaction.Of(EntryReader.ReadCommand(ref reader, kind, frame: null).ToCommand().ToOperation());
-        var sum = 0L;
-        foreach (var operation in All(read.Then.Concat(read.Else)).TakeWhile(_ => sum <= most))
-        {
-            sum += operation switch
-            {
-                // A drop or a revocation must work on any disk, and such a row is short.
-                Operation.Delete { Table: SystemTables.Tables or SystemTables.Tokens } => 0,
-                Operation.Delete delete => LengthOf(rows, delete.Table, delete.Key),
-                Operation.DeleteRange range => LengthOf(rows, range.Table, new KeyRange(range.Start, range.End), most - sum),
-                Operation.Put { Key.IsEmpty: false } put => LengthOf(rows, put.Table, put.Key),
-
-                // These write the whole row anew, beside its history.
-                Operation.Append or Operation.Patch or Operation.Add or Operation.Rewrite =>
-                    2 * LengthOf(rows, operation.Table, operation.Touches()[0].Start),
-
-                // Nothing spares a merged record the entry's temporary files, which double that.
-                Operation.RenewExpiry renewal =>
-                    rows.RowsOfLease(renewal.Lease).Sum(row => 4 * LengthOfRecord(rows, row.Table, row.Key)),
-                _ => 0,
-            };
-        }
-
-        return sum;
-    }
+        { Transaction: { } whole } => All(whole.Then.Concat(whole.Else)),
+        { Clearing: { } clearing } => All(clearing.First.Then),
+        _ => [transaction.ToCommand().ToOperation()],
+    };
 
     /// <summary>What the keys of a transaction ask of each node's memory.</summary>
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
@@ -213,38 +149,6 @@ public static class Growth
 
     private static IEnumerable<Operation> All(IEnumerable<Operation> operations) => operations.SelectMany(
         static operation => operation is Operation.Choose choose ? All(choose.Then.Concat(choose.Else)) : [operation]);
-
-    private static long LengthOf(IRowReader rows, string table, ReadOnlyMemory<byte> key) =>
-        rows.Get(table, key.Span, rows.Position.Revision) is { } row
-            ? LengthOf(row) + LengthOfRecord(rows, table, key)
-            : 0;
-
-    /// <summary>The record beside a shared row holds a merged row once more, or its open versions.</summary>
-    private static long LengthOfRecord(IRowReader rows, string table, ReadOnlyMemory<byte> key) =>
-        rows.Get(SystemTables.Versions, Sites.SharedRows.KeyOf(table, key.Span), rows.Position.Revision)?.Value.Length
-        ?? 0;
-
-    private static long LengthOf(IRowReader rows, string table, KeyRange range, long most)
-    {
-        if (rows.SizeOf(table).Bytes is var all && all <= most)
-        {
-            return all; // However many of them are meant.
-        }
-
-        var sum = 0L;
-        foreach (var row in rows.Range(table, range, rows.Position.Revision))
-        {
-            sum += LengthOf(row);
-            if (sum > most)
-            {
-                break;
-            }
-        }
-
-        return sum;
-    }
-
-    private static long LengthOf(Row row) => row.Key.Length + row.Value.Length;
 
     private static bool Grows(Operation operation) => operation.Grows;
 }

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Writes;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Tests.Node.Http;
@@ -43,6 +44,11 @@ internal sealed partial class TestConsensus(Member self, ImmutableArray<Member> 
 
     /// <summary>The voters whose disks are low, too many of them.</summary>
     public IReadOnlyList<MemberStatus> VotersWithoutRoom { get; set; } = [];
+
+    /// <summary>Judges each proposal as an entry of its own; null when the disk is not watched.</summary>
+    public EntryRoom? Room { get; set; }
+
+    public long MostCost => Room?.Most ?? long.MaxValue;
 
     public TimeProvider Clock { get; set; } = TimeProvider.System;
 
@@ -138,6 +144,12 @@ internal sealed partial class TestConsensus(Member self, ImmutableArray<Member> 
 
         lock (_applying)
         {
+            var pending = new PendingProposal(transaction, durability) { WorstCost = EntryCost.Unbounded };
+            if (Room?.Judge([pending], isApplied: true) > 0 && pending.Refusal is { } refusal)
+            {
+                return refusal;
+            }
+
             Proposed++;
             var entry = EntryCodec.ComposeEntry(RequestId.From(Guid.NewGuid()), EntryTime(), transaction);
             var index = _log.Count + 1;

@@ -9,6 +9,7 @@ using RaftCluster.Node.Backups;
 using RaftCluster.Node.Changes;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Writes;
 using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Diagnosis;
 using RaftCluster.Node.Host;
@@ -129,6 +130,7 @@ internal sealed class TestNode : IAsyncDisposable
         var space = volume is null
             ? null
             : new NodeSpace(self.Id, folder.Path, () => "rows", options.DiskReserve, volume, new QuickTime(), NullLogger.Instance);
+        consensus.Room = space is null ? null : new EntryRoom(self.Id, store, _ => space.Room, static () => null);
         var diagnosis = new NodeDiagnosis(TimeProvider.System);
         var leaderless = new LeaderlessNode(
             LeaderlessOptions.Of(options, folder.Path, space) with { Log = new PlacementLog(consensus) },

@@ -11,7 +11,7 @@ using RaftCluster.Tests.StateMachine;
 namespace RaftCluster.Tests.Node.Leases;
 
 /// <summary>A leader that counts, with a clock that goes when it is told to, over real rows.</summary>
-public sealed class LeaseKeeperTests
+public sealed partial class LeaseKeeperTests
 {
     private static readonly TimeSpan Term = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan Moment = TimeSpan.FromMilliseconds(1);

@@ -180,8 +180,10 @@ public sealed class SharedKeepAliveTests
         await eu.SetAsync("k?ttl=1h", $$"""{"text":"{{new string('x', Length)}}"}""");
         var renewal = SharedLeases.RenewalOf(eu.Store, eu.Services.Definitions, LeaseOf(eu).Id);
         using var rows = eu.Store.Read();
+        var cost = new EntryCost(rows, long.MaxValue);
+        cost.Add(EntryReader.ReadAlone(renewal));
 
-        Assert.Equal(times, Growth.Removes(renewal, rows, long.MaxValue) / Length);
+        Assert.Equal(times, cost.Bytes / Length);
     }
 
     /// <summary>Gives a site's entries later times. Its timers do not notice.</summary>

@@ -64,13 +64,11 @@ internal static class BatchWrite
         }
 
         var decisions = new Task<Decision>[items.Length];
-        var room = request.Node.Space?.Look();
-        var growth = new BatchGrowth(room?.Free - room?.Working ?? long.MaxValue);
         for (var at = 0; at < items.Length; at++)
         {
             // A large removal gets an entry of its own, between the items before it and those behind it.
             var isLarge = IsLargeRemoval(request, items[at]);
-            if (growth.MustWaitBefore(items[at]) || isLarge)
+            if (isLarge)
             {
                 request.Node.Consensus.ProposeHeld();
                 await Task.WhenAll(decisions[..at]);

@@ -39,15 +39,12 @@ internal static class LeaseRequests
             return answer;
         }
 
-        if (RoomForWrites.Refuse(node, entry, removesMany: true, out var share) is { } full)
+        return await node.Consensus.ProposeAsync(entry, Durability.Quorum, cancellation) switch
         {
-            return new LeaseAnswer.NoRoom(full.Detail);
-        }
-
-        using var room = share;
-        return await node.Consensus.ProposeAsync(entry, Durability.Quorum, cancellation) is Proposal.Done
-            ? answer
-            : new LeaseAnswer.NotLeader();
+            Proposal.Done => answer,
+            Proposal.NoRoom full => new LeaseAnswer.NoRoom(RoomForWrites.RefusalOf(full).Detail),
+            _ => new LeaseAnswer.NotLeader(),
+        };
     }
 
     /// <summary>The refusal of a keep-alive that the disk has no room for.</summary>

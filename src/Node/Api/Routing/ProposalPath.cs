@@ -42,12 +42,11 @@ internal static class ProposalPath
                     return conclude(request, null, new Result.Refused(Forwarding.TooLate(request)));
                 }
 
-                if (RoomForWrites.Refuse(node, transaction.Span, removesMany, out var share) is { } full)
+                if (RoomForWrites.Refuse(node, transaction.Span) is { } full)
                 {
                     return conclude(request, null, new Result.Refused(full));
                 }
 
-                using var room = share;
                 var proposal = removesMany && node.MemoryForWrites.IsLarge(node.Store, transaction.Span)
                     ? await node.MemoryForWrites.ProposeInTurnAsync(
                         node, transaction, key: null, request.Options, deadline.Token)

@@ -1,0 +1,126 @@
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Consensus.Writes;
+
+/// <content>How proposals leave the queue.</content>
+internal sealed partial class Proposer
+{
+    /// <summary>Begins an entry.</summary>
+    /// <returns>The proposals that its length allows, which still wait; null when no entry is to be made now.</returns>
+    private List<PendingProposal>? TakeSlot()
+    {
+        lock (_gate)
+        {
+            if (_underWay >= options.MaximumBatchesUnderWay || _waiting.Count == 0)
+            {
+                return null;
+            }
+
+            _underWay++;
+            var (next, bytes) = (new List<PendingProposal>(_waiting.Count), 0L);
+            foreach (var proposal in _waiting)
+            {
+                bytes += proposal.Transaction.Length;
+                if (next.Count == EntryCodec.MaximumTransactions
+                    || (next.Count > 0 && bytes > options.MaximumBatchBytes))
+                {
+                    break;
+                }
+
+                next.Add(proposal);
+            }
+
+            return next;
+        }
+    }
+
+    /// <summary>Takes proposals out of the queue, but for those whose callers have given up meanwhile.</summary>
+    /// <returns>Those that are not refused; null when none is left, and the slot is free again.</returns>
+    private Batch? TakeBatch(ReadOnlySpan<PendingProposal> judged)
+    {
+        lock (_gate)
+        {
+            var taken = new List<PendingProposal>(judged.Length);
+            foreach (var proposal in judged)
+            {
+                if (!_waiting.TryPeek(out var first) || first != proposal)
+                {
+                    continue;
+                }
+
+                _waitingBytes -= _waiting.Dequeue().Transaction.Length;
+                if (proposal.Refusal is { } refusal)
+                {
+                    proposal.TrySetResult(refusal);
+                }
+                else
+                {
+                    taken.Add(proposal);
+                }
+            }
+
+            if (taken.Count == 0)
+            {
+                _underWay--;
+                TellDrained();
+                return null;
+            }
+
+            var batch = new Batch(RequestId.From(Guid.NewGuid()), [.. taken]);
+#if CHAOS
+            if (Mutant.Is(Mutant.ShareRequestId))
+            {
+                batch = new Batch(_shared ?? batch.Id, batch.Proposals);
+                _shared = _shared is null ? batch.Id : null;
+            }
+
+#endif
+            foreach (var proposal in batch.Proposals)
+            {
+                proposal.Batch = batch;
+            }
+
+            return batch;
+        }
+    }
+
+    private void GiveUp(PendingProposal pending)
+    {
+        lock (_gate)
+        {
+            if (pending.Task.IsCompleted && pending.Batch is null)
+            {
+                return; // It was refused, and has left the queue.
+            }
+
+            if (pending.Batch is null)
+            {
+                Forget(pending);
+                return;
+            }
+        }
+
+        if (pending.TrySetResult(new Proposal.Unknown("not committed within the caller's deadline")))
+        {
+            Abandon(pending.Batch);
+        }
+    }
+
+    /// <summary>Takes a proposal that still waits out of the queue: it is certain that it never was proposed.</summary>
+    private void Forget(PendingProposal pending)
+    {
+        var before = _waiting.Count;
+        for (var at = 0; at < before; at++)
+        {
+            var next = _waiting.Dequeue();
+            if (next != pending)
+            {
+                _waiting.Enqueue(next);
+            }
+        }
+
+        _waitingBytes -= pending.Transaction.Length;
+        pending.TrySetResult(new Proposal.Overloaded());
+        TellDrained();
+    }
+}

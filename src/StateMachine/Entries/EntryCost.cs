@@ -1,0 +1,228 @@
+using System.IO.Hashing;
+using System.Runtime.InteropServices;
+using System.Text;
+using RaftCluster.StateMachine.Sites;
+
+namespace RaftCluster.StateMachine;
+
+/// <summary>
+/// Estimates what the transactions of one entry take on the disk. A row that is removed or replaced stays as history,
+/// so a short transaction can cost gigabytes. Each transaction sees how far those before it may have grown a row.
+/// </summary>
+/// <param name="rows">The rows before the entry.</param>
+/// <param name="most">Where to stop counting.</param>
+/// <param name="slack">By how much the sum may be too high, which spares the lookups in small tables.</param>
+public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
+{
+    /// <summary>The cost of a transaction whose operations may name any number of rows.</summary>
+    public const long Unbounded = 1L << 46;
+
+    /// <summary>What a byte from another site costs: a merged row is stored beside its record.</summary>
+    public const int PerMergedByte = 5;
+
+    /// <summary>The cost of rewriting the longest row with the longest record.</summary>
+    private const long LongestRewrite = 24 << 20;
+
+    /// <summary>How a byte of a request can grow once it is stored: an element of a merged row gets a stamp.</summary>
+    private const int StoredPerByte = 40;
+
+    private const int LengthOfMadeKey = 19;
+
+    // By the hashes of rows. Two rows that share a hash only make the sum higher.
+    private readonly Dictionary<ulong, long> _stated = [];
+    private readonly Dictionary<string, bool> _isCountedWhole = new(StringComparer.Ordinal);
+    private readonly bool _hasRecords = rows.SizeOf(SystemTables.Versions).Rows > 0;
+    private long _longestUnderMadeKey;
+    private long _slack = slack;
+
+    // The first transaction has none before it, and its own values grow only when it is written.
+    private int _perByte = 1;
+
+    /// <summary>The bytes so far. What is above the place to stop may be short of the truth.</summary>
+    public long Bytes { get; private set; }
+
+    /// <summary>What a transaction costs at most, whatever the rows are.</summary>
+    /// <param name="transaction">What <see cref="EntryCodec"/> encoded, framed or not.</param>
+    public static long WorstOf(ReadOnlySpan<byte> transaction)
+    {
+        var read = EntryReader.ReadAlone(transaction);
+        return read.Kind is CommandKind.Put or CommandKind.Delete
+            ? LongestRewrite
+            : Math.Min(Growth.OperationsOf(read).Sum(WorstOf), Unbounded);
+    }
+
+    /// <summary>Counts the next transaction.</summary>
+    public void Add(in TransactionView transaction)
+    {
+        if (transaction.Kind is CommandKind.Put or CommandKind.Delete)
+        {
+            Replace(Names.Of(transaction.Table), transaction.Key, transaction.Value.Length);
+        }
+        else if (transaction.Kind != CommandKind.Clear)
+        {
+            // The rows of a clearing stay where they are until there is room.
+            foreach (var operation in Growth.OperationsOf(transaction).TakeWhile(_ => Bytes <= most))
+            {
+                Add(operation);
+            }
+        }
+
+        _perByte = StoredPerByte;
+    }
+
+    /// <summary>Counts the removal of a row.</summary>
+    public void Remove(RowName row)
+    {
+        if (row.Table != SystemTables.Locks)
+        {
+            Replace(row.Table, row.Key.Span, stated: 0);
+        }
+    }
+
+    private static long WorstOf(Operation operation) => operation switch
+    {
+        Operation.DeleteRange or Operation.EndLeases or Operation.TrimLease or Operation.RenewExpiry
+            or Operation.MergeChanges or Operation.Upload => Unbounded,
+        Operation.Get or Operation.Range => 0,
+        _ => LongestRewrite,
+    };
+
+    private void Add(Operation operation)
+    {
+        switch (operation)
+        {
+            case Operation.Delete { Table: SystemTables.Tables or SystemTables.Tokens }:
+                // A drop or a revocation must work on any disk, and such a row is short.
+                break;
+            case Operation.Delete delete:
+                Replace(delete.Table, delete.Key.Span, stated: 0);
+                break;
+            case Operation.DeleteRange range:
+                RemoveRange(range.Table, new KeyRange(range.Start, range.End));
+                break;
+            case Operation.Put { Key.IsEmpty: true } made:
+                _longestUnderMadeKey = Math.Max(_longestUnderMadeKey, made.Value.Length);
+                Bytes += Stored(made.Value.Length);
+                break;
+            case Operation.Put put:
+                Replace(put.Table, put.Key.Span, put.Value.Length);
+                break;
+            case Operation.Import import:
+                Replace(import.Table, import.Key.Span, import.Value.Length);
+                break;
+            case Operation.EndLeases end:
+                Each(end.Ids.SelectMany(rows.RowsOfLease), Remove);
+                break;
+            case Operation.TrimLease trim:
+                Each(trim.Rows, Remove);
+                break;
+            case Operation.RenewExpiry renewal:
+                Each(rows.RowsOfLease(renewal.Lease), Renew);
+                break;
+            case Operation.MergeChanges merge:
+                Merge(merge);
+                break;
+            default:
+                Each(RewritesOf(operation), one => Rewrite(one.Table, one.Key.Span, one.Stated));
+                break;
+        }
+    }
+
+    private static IEnumerable<(string Table, ReadOnlyMemory<byte> Key, int Stated)> RewritesOf(Operation operation) =>
+        operation switch
+        {
+            Operation.Append append => [(append.Table, append.Key, append.Value.Length)],
+            Operation.Patch patch => [(patch.Table, patch.Key, patch.Value.Length)],
+            Operation.Add add => [(add.Table, add.Key, (add.Column?.Length ?? 0) + add.Amount.Length)],
+            Operation.Rewrite rewrite => [(rewrite.Table, rewrite.Key, rewrite.Value?.Length ?? 0)],
+            Operation.MergeRow merge => [(merge.Table, merge.Touches()[0].Start, merge.Record.Length)],
+            Operation.AcquireLock wanted =>
+                [(wanted.Table, Encoding.UTF8.GetBytes(wanted.Name), wanted.Owner.Length)],
+            Operation.Upload upload => upload.Writes.SelectMany(static write => write.Rows)
+                .Select(row => (upload.Tables[row.Table].Name, row.Key, row.Value.Length)),
+            _ => [],
+        };
+
+    private void Each<T>(IEnumerable<T> items, Action<T> count)
+    {
+        foreach (var item in items.TakeWhile(_ => Bytes <= most))
+        {
+            count(item);
+        }
+    }
+
+    /// <summary>The row moves into the history. Its record may keep what it had, so that is written anew.</summary>
+    private void Replace(string table, ReadOnlySpan<byte> key, int stated)
+    {
+        var row = IsCountedWhole(table) ? 0 : LengthOfRow(table, key);
+        Bytes += row + (2 * LengthOfRecord(table, key)) + Grow(table, key, stated);
+    }
+
+    /// <summary>The whole row is written anew, beside its history.</summary>
+    private void Rewrite(string table, ReadOnlySpan<byte> key, int stated) =>
+        Bytes += 2 * (LengthOfRow(table, key) + LengthOfRecord(table, key) + Grow(table, key, stated));
+
+    /// <summary>Nothing spares a merged record the entry's temporary files, which double a rewrite.</summary>
+    private void Renew(RowName row) =>
+        Bytes += 4 * (LengthOfRecord(row.Table, row.Key.Span) + Grow(row.Table, row.Key.Span, stated: 0));
+
+    /// <summary>The link has counted the rows that its staged changes replace.</summary>
+    private void Merge(Operation.MergeChanges merge)
+    {
+        if (!merge.Staged.IsEmpty)
+        {
+            var staged = rows.SizeOf(SystemTables.Staged, KeyRange.Prefix(merge.Staged)).Bytes;
+            Bytes += PerMergedByte * (staged + merge.Changes.Length);
+            return;
+        }
+
+        Bytes += (PerMergedByte - 1L) * merge.Changes.Length;
+        Each(SiteChange.ReadAll(merge.Changes).Where(static change => change.Kind == SiteChangeKind.Row), change =>
+            Replace(change.Table, SharedRecord.Read(change.Record).Key.Span, change.Record.Length));
+    }
+
+    private void RemoveRange(string table, KeyRange range)
+    {
+        if (_hasRecords || !IsCountedWhole(table))
+        {
+            Each(rows.Range(table, range, rows.Position.Revision), row =>
+                Bytes += row.Key.Length + row.Value.Length + LengthOfRecord(table, row.Key.Span));
+        }
+    }
+
+    /// <summary>Notes bytes that go into a row.</summary>
+    /// <returns>By how much the entry may have grown the row with them.</returns>
+    private long Grow(string table, ReadOnlySpan<byte> key, int stated)
+    {
+        var hash = XxHash3.HashToUInt64(key, seed: (long)XxHash3.HashToUInt64(MemoryMarshal.AsBytes(table.AsSpan())));
+        var all = _stated[hash] = _stated.GetValueOrDefault(hash) + stated;
+        return Stored(all + (key.Length == LengthOfMadeKey && key[0] == '0' ? _longestUnderMadeKey : 0));
+    }
+
+    private long Stored(long stated) => Math.Min(stated * _perByte, LongestRewrite / 2);
+
+    /// <summary>Counts all rows of a small table once: an entry can't move more of them into the history.</summary>
+    private bool IsCountedWhole(string table)
+    {
+        if (!_isCountedWhole.TryGetValue(table, out var isWhole))
+        {
+            var all = rows.SizeOf(table).Bytes;
+            _isCountedWhole[table] = isWhole = all <= _slack;
+            if (isWhole)
+            {
+                (_slack, Bytes) = (_slack - all, Bytes + all);
+            }
+        }
+
+        return isWhole;
+    }
+
+    private long LengthOfRow(string table, ReadOnlySpan<byte> key) =>
+        rows.Get(table, key, rows.Position.Revision) is { } row ? key.Length + row.Value.Length : 0;
+
+    /// <summary>The record beside a shared row holds a merged row once more, or its open versions.</summary>
+    private long LengthOfRecord(string table, ReadOnlySpan<byte> key) =>
+        _hasRecords && !SystemTables.IsSystem(table)
+            ? LengthOfRow(SystemTables.Versions, SharedRows.KeyOf(table, key))
+            : 0;
+}
