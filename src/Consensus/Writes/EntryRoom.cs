@@ -17,8 +17,11 @@ internal sealed class EntryRoom(
     /// <summary>The reserve of a disk that is not low has room for so much.</summary>
     private const long Harmless = 16 << 20;
 
-    /// <summary>So short a lease ends on any disk: its rows may be a lock, or the address of a dead service.</summary>
-    private const long ShortLease = 4 << 10;
+    /// <summary>
+    /// So much of the cluster's own work goes on on any disk: a lease may hold a lock or the address of a dead service,
+    /// and a saved position lets history go.
+    /// </summary>
+    private const long Upkeep = 4 << 10;
 
     /// <summary>The bytes that one transaction may cost now.</summary>
     public long Most => Look(anew: true).Alone;
@@ -66,7 +69,7 @@ internal sealed class EntryRoom(
             }
 
             var most = taken is null ? disk.MostFor(transaction) : Math.Min(disk.Together, disk.MostFor(transaction));
-            var cost = taken ?? new EntryCost(rows, Math.Max(most, disk.Together), Math.Min(most, disk.Together) / 4);
+            var cost = taken ?? new EntryCost(rows, Math.Max(most, disk.Together), disk.IsLow ? 0 : disk.Together / 4);
             cost.Add(transaction);
             if (cost.Bytes <= most)
             {
@@ -109,10 +112,16 @@ internal sealed class EntryRoom(
 
         private long Left => Math.Max(0, Free - Unwritten);
 
-        /// <summary>Nobody paces expiry, so it leaves half of the reserve to rewrites that give room back.</summary>
-        public long MostFor(in TransactionView transaction) =>
-            IsLow && transaction.Transaction?.Then is [Operation.EndLeases or Operation.TrimLease]
-                ? Math.Max(ShortLease, Math.Min(Alone, (Left - (Own.Reserve / 2)) / 2))
-                : Alone;
+        public long MostFor(in TransactionView transaction)
+        {
+            var most = Alone;
+            if (IsLow && transaction.Transaction?.Then is [Operation.EndLeases or Operation.TrimLease])
+            {
+                // Nobody paces expiry, so it leaves half of the reserve to the rewrites that give room back.
+                most = Math.Min(most, (Left - (Own.Reserve / 2)) / 2);
+            }
+
+            return most < Upkeep && Growth.NamesOnlySystemTables(transaction) ? Upkeep : most;
+        }
     }
 }

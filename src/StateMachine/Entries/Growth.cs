@@ -22,6 +22,10 @@ public static class Growth
             operation is Operation.MergeChanges { Changes.IsEmpty: false } or Operation.Upload
             || !SystemTables.IsSystem(operation.Table));
 
+    /// <summary>Whether all its operations are on the cluster's own tables, as those on leases and locks are.</summary>
+    public static bool NamesOnlySystemTables(in TransactionView transaction) =>
+        OperationsOf(transaction).All(static operation => SystemTables.IsSystem(operation.Table));
+
     /// <summary>The operations of all branches. Of a clearing, those beside the removal of its range.</summary>
     internal static IEnumerable<Operation> OperationsOf(in TransactionView transaction) => transaction switch
     {

@@ -108,6 +108,21 @@ public sealed class EntryRoomTests : IDisposable
     }
 
     [Fact]
+    public void Upkeep_and_compaction_go_on_without_a_free_byte()
+    {
+        _store.Do(Put("k"));
+        PendingProposal[] waiting =
+        [
+            Pending(new Operation.Delete(Table, Bytes("k"))),
+            Pending(new Operation.Put(SystemTables.Sites, Bytes("eu"), Bytes("{}"), null)),
+            Pending(new Operation.Compact(1, false)),
+        ];
+        var room = new EntryRoom("n1", _store, _ => _small with { Free = 0, IsLow = true }, static () => null);
+
+        Assert.Equal([false, true, true], waiting.Select(one => room.Judge([one], true) == 1 && one.Refusal is null));
+    }
+
+    [Fact]
     public void Rows_that_lack_earlier_entries_vouch_for_one_transaction()
     {
         var waiting = Enumerable.Range(0, 100).Select(static _ => Pending(Append("k", 1))).ToArray();
