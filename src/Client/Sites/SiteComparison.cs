@@ -38,4 +38,15 @@ public sealed record ComparedRows
 
     /// <summary>How many still differ.</summary>
     public long Left { get; init; }
+
+    /// <summary>How many tables that one site shares with the other were not compared.</summary>
+    public int Skipped { get; init; }
+
+    /// <summary>The first ten of them; null from a node that does not say.</summary>
+    public IReadOnlyList<SkippedTable>? SkippedTables { get; init; }
 }
+
+/// <summary>A table that a comparison left out.</summary>
+/// <param name="Table">Its name.</param>
+/// <param name="Why">Why it was not compared.</param>
+public sealed record SkippedTable(string Table, string Why);

@@ -9,7 +9,11 @@ namespace RaftCluster.Node.Sites;
 /// <param name="Rows">The rows and tombstones that the other site has.</param>
 /// <param name="Repaired">Those of which this site lacked something, and has it now.</param>
 /// <param name="Left">Those that still differ.</param>
-internal sealed record ComparedRows(long Round, long Ended = 0, long Rows = 0, long Repaired = 0, long Left = 0);
+internal sealed record ComparedRows(long Round, long Ended = 0, long Rows = 0, long Repaired = 0, long Left = 0)
+{
+    /// <summary>The tables that one site shares with the other, and that were not compared; null for none.</summary>
+    public SkippedTables? Skipped { get; init; }
+}
 
 /// <summary>
 /// Compares the tables of another site with those here, a page at a time, and merges what this site lacks. The other
@@ -21,7 +25,8 @@ internal sealed record ComparedRows(long Round, long Ended = 0, long Rows = 0, l
 /// <param name="local">This cluster.</param>
 /// <param name="round">The comparison's number.</param>
 /// <param name="repaired">How many rows an earlier one had repaired when this one took its place.</param>
-internal sealed class SiteComparison(LocalSite local, long round, long repaired)
+/// <param name="goal">The other site's newest revision when the comparison was begun.</param>
+internal sealed class SiteComparison(LocalSite local, long round, long repaired, long goal)
 {
     private const int MostBytes = 8 << 20;
 
@@ -33,19 +38,25 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired)
     /// <summary>What it has found so far.</summary>
     public ComparedRows Found { get; private set; } = new(round, Repaired: repaired);
 
+    /// <summary>Whether the link has all that the site had at the beginning. An earlier page would lack rows.</summary>
+    public bool IsReady(SiteRow site, PageHead head) => site.Position >= Math.Min(goal, head.Revision);
+
     /// <summary>Compares the next page. Behind the last one it notes the result in the site's row.</summary>
     /// <param name="own">This site.</param>
     /// <param name="site">The site's row, with the position up to which its changes are here.</param>
+    /// <param name="head">What the site said last.</param>
     /// <param name="tables">The tables that the link follows.</param>
     /// <param name="ask">Asks the site for a page.</param>
     /// <param name="stop">Gives up.</param>
     /// <returns>Whether the comparison has ended.</returns>
     public async Task<bool> StepAsync(
-        OwnSite own, SiteRow site, List<LinkedTable> tables, Func<string, Task<SitePage>> ask, CancellationToken stop)
+        OwnSite own, SiteRow site, PageHead head, List<LinkedTable> tables, Func<string, Task<SitePage>> ask,
+        CancellationToken stop)
     {
         var table = tables.Find(one => one.Copy == _table) ?? tables.Find(one => !_done.Contains(one.Here.Name));
         if (table is null)
         {
+            Found = Found with { Skipped = SkippedTables.Find(local, own, head, tables) };
             _ = await local.ApplyAsync(site with { Compared = Found with { Ended = local.Now } }, default, [], stop);
             return true;
         }

@@ -35,7 +35,12 @@ internal sealed partial class SiteLink
 
         if (_comparison is null || _comparison.Found.Round != round)
         {
-            _comparison = new SiteComparison(local, round, _comparison?.Found.Repaired ?? 0);
+            _comparison = new SiteComparison(local, round, _comparison?.Found.Repaired ?? 0, head.Revision);
+        }
+
+        if (State.Copying is not null || !_comparison.IsReady(site, head))
+        {
+            return;
         }
 
         // A comparison takes half of the link's time at most.
@@ -46,11 +51,16 @@ internal sealed partial class SiteLink
 
         var begun = local.Time.GetTimestamp();
         var hasEnded = await _comparison.StepAsync(
-            own, site, followed, query => AskAsync(own, site, query, stop), stop);
+            own, site, head, followed, query => AskAsync(own, site, query, stop), stop);
         _lastPage = (local.Time.GetTimestamp(), local.Time.GetElapsedTime(begun));
         if (hasEnded && _comparison.Found is var found && found.Repaired + found.Left > 0)
         {
             LogDiffered(log, name, found.Repaired, found.Left);
+        }
+
+        if (hasEnded && _comparison.Found.Skipped is { First: [var first, ..] } skipped)
+        {
+            LogSkipped(log, name, skipped.Count, first.Table, first.Why);
         }
 
         _comparison = hasEnded ? null : _comparison;
@@ -62,4 +72,10 @@ internal sealed partial class SiteLink
         LogLevel.Warning,
         "rows differed from those of the site {Site}: {Repaired} were repaired, and {Left} still differ")]
     private static partial void LogDiffered(ILogger log, string site, long repaired, long left);
+
+    [LoggerMessage(
+        2322,
+        LogLevel.Warning,
+        "the comparison with the site {Site} left out {Count} of the tables, first {Table}: {Why}")]
+    private static partial void LogSkipped(ILogger log, string site, int count, string table, string why);
 }

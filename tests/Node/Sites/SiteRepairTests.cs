@@ -1,3 +1,4 @@
+using System.Text.Json;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Sites;
 using RaftCluster.StateMachine;
@@ -126,6 +127,51 @@ public sealed class SiteRepairTests
             [eu, us], site => Assert.Equal(["at-eu", "at-us", "both"], site.RowsOf().Select(row => Text(row.Key))));
         Assert.Equal((0, "eu: the rows are the same; compared 4, repaired 0 here and 0 there"), await CompareAsync(us));
         Assert.Equal(404, (await eu.SendAsync("POST", "/v1/sites/mars/compare")).Status);
+    }
+
+    [Theory]
+    [InlineData("""{"sites":["us","eu"],"maxRows":7}""", "the sites do not agree on its definition")]
+    [InlineData("{}", "only eu shares it")]
+    public async Task Compare_names_a_table_that_it_left_out(string atUs, string why)
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await eu.WriteAsync("PUT", "/v1/tables/r", Two);
+        await us.WriteAsync("PUT", "/v1/tables/r", atUs);
+        await ShareAsync(Two, eu, us);
+        await eu.SetAsync("1", "{}");
+
+        foreach (var (site, other) in new[] { (eu, "us"), (us, "eu") })
+        {
+            Assert.Equal(
+                (8, $"{other}: not all tables were compared; compared 1, repaired 0 here and 0 there\n"
+                    + $"{other}: not compared: r, since {why}"),
+                await CompareAsync(site));
+            var found = (await site.LinkStateAsync()).GetProperty("comparison").GetProperty("here");
+            Assert.Equal($$"""[{"table":"r","why":"{{why}}"}]""", found.GetProperty("skippedTables").GetRawText());
+        }
+    }
+
+    [Fact]
+    public async Task Compare_during_a_catch_up_covers_all_earlier_writes()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Two, eu, us);
+        await CutAsync(eu, us);
+        var value = $$"""{"v":"{{new string('x', 1_000_000)}}"}""";
+        for (var key = 0; key < 40; key++)
+        {
+            await us.SetAsync($"{key}", value);
+        }
+
+        await eu.WriteAsync("POST", "/v1/sites/us/compare");
+        await LinkAsync(eu, us);
+        await UntilAsync(async () => (await HereAsync()).ValueKind == JsonValueKind.Object);
+        Assert.Equal(40, (await HereAsync()).GetProperty("rows").GetInt32());
+
+        async Task<JsonElement> HereAsync() =>
+            (await eu.LinkStateAsync()).GetProperty("comparison").GetProperty("here");
     }
 
     [Fact]

@@ -106,6 +106,8 @@ internal static class SiteCommand
         .. sites.Items.Where(static site => site.Comparison?.Differing > 0)
             .Select(static site =>
                 $"{site.Name} differs in {site.Comparison!.Differing} rows: raftctl site compare {site.Name}"),
+        .. sites.Items.SelectMany(static site => SiteCompareCommand.Skipped(site.Comparison ?? new SiteComparison())
+            .Select(table => $"the last comparison with {site.Name} left out {table}")),
         .. sites.Unlinked.Select(
             static name => $"{name} shares tables, and is not linked: raftctl site add {name} URL"),
     ];

@@ -53,8 +53,14 @@ internal static class SiteCompareCommand
     internal static string LineOf(string name, SiteComparison found)
     {
         var (here, there) = (found.Here ?? new ComparedRows(), found.There ?? new ComparedRows());
-        var result = found.Differing > 0 ? $"{found.Differing} rows still differ" : "the rows are the same";
-        return found.IsMutual
+        var skipped = Skipped(found);
+        var result = found switch
+        {
+            { Differing: > 0 } => $"{found.Differing} rows still differ",
+            _ when skipped.Count > 0 => "not all tables were compared",
+            _ => "the rows are the same",
+        };
+        var line = found.IsMutual
             ? string.Create(
                 CultureInfo.InvariantCulture,
                 $"{name}: {result}; compared {Math.Max(here.Rows, there.Rows)}, repaired {here.Repaired} here and "
@@ -63,6 +69,17 @@ internal static class SiteCompareCommand
                 CultureInfo.InvariantCulture,
                 $"{name}: compared {here.Rows}, repaired {here.Repaired} here, {here.Left} still differ; its version "
                 + $"does not look for rows that it lacks");
+        return string.Join('\n', [line, .. skipped.Select(table => $"{name}: not compared: {table}")]);
+    }
+
+    /// <summary>The tables that the last comparison left out at either site, each with its reason.</summary>
+    internal static List<string> Skipped(SiteComparison found)
+    {
+        var (here, there) = (found.Here ?? new ComparedRows(), found.There ?? new ComparedRows());
+        var named = (here.SkippedTables ?? []).Concat(there.SkippedTables ?? []).DistinctBy(static one => one.Table)
+            .Select(static one => $"{one.Table}, since {one.Why}").ToList();
+        var more = Math.Max(here.Skipped, there.Skipped) - named.Count;
+        return more > 0 ? [.. named, $"{more} more"] : named;
     }
 
     /// <summary>A site does not tell others why it waits. They see only that it takes nothing.</summary>
@@ -84,7 +101,8 @@ internal static class SiteCompareCommand
 
             if (now.Here?.Round >= round && (!now.IsMutual || now.There?.Round >= round))
             {
-                return (LineOf(name, now), now.Differing > 0 ? ExitCodes.ReplicasDiffer : ExitCodes.Ok);
+                var isSame = now.Differing == 0 && Skipped(now).Count == 0;
+                return (LineOf(name, now), isSame ? ExitCodes.Ok : ExitCodes.ReplicasDiffer);
             }
 
             if (now.Round < round)

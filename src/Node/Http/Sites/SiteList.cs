@@ -54,7 +54,9 @@ internal static class SiteList
     }
 
     private static ComparedRowsBody? Show(ComparedRows? found) => found is { Round: > 0 }
-        ? new ComparedRowsBody(found.Round, found.Rows, found.Repaired, found.Left)
+        ? new ComparedRowsBody(
+            found.Round, found.Rows, found.Repaired, found.Left, found.Skipped?.Count ?? 0,
+            [.. (found.Skipped?.First ?? []).Select(static one => new SkippedTableBody(one.Table, one.Why))])
         : null;
 }
 
@@ -102,4 +104,8 @@ internal sealed record ComparedRowsBody(
     [Described("The number of that comparison.")] long Round,
     [Described("How many rows and tombstones were compared.")] long Rows,
     [Described("How many of them differed, and were repaired.")] long Repaired,
-    [Described("How many still differ.")] long Left);
+    [Described("How many still differ.")] long Left,
+    [Described("How many tables that one site shares with the other were not compared.")] int Skipped,
+    [Described("The first ten of them.")] SkippedTableBody[] SkippedTables);
+
+internal sealed record SkippedTableBody(string Table, [Described("Why it was not compared.")] string Why);
