@@ -100,7 +100,7 @@ internal sealed class Departures(LocalSite local)
     private TableDefinition WithRules(Table table, TableDefinition after)
     {
         using var rows = local.Store.Read();
-        return SharingChange.KeepRulesForDevices(rows, table.Definition, after);
+        return SharingChange.KeepRules(rows, table.Definition, after);
     }
 
     private bool AreOthersSilent(Table table, OwnSite own, SiteRow site)

@@ -58,17 +58,18 @@ internal static class SharingChange
     }
 
     /// <summary>
-    /// Keeps the columns' rules beyond the end of a sharing, if the cluster has devices: their uploads merge by them.
+    /// Keeps the columns' rules beyond the end of a sharing: uploads and the next sharing merge by them. Such a
+    /// definition needs state version 5, so a cluster that may still go back to 0.2.0 loses them.
     /// </summary>
     /// <param name="rows">A read view.</param>
     /// <param name="before">The definition so far; null for a new table.</param>
     /// <param name="after">The next one.</param>
-    public static TableDefinition KeepRulesForDevices(IRowReader rows, TableDefinition? before, TableDefinition after)
+    public static TableDefinition KeepRules(IRowReader rows, TableDefinition? before, TableDefinition after)
     {
         if (before is not { Sites.IsEmpty: false }
             || after is not { Sites.IsEmpty: true, Leaderless: null, IsFree: false, Conflicts: not ConflictRule.Merge }
             || MergeDefinition.RulesOf(before) is not { Count: > 0 } rules
-            || rows.SizeOf(SystemTables.Devices).Rows == 0)
+            || (OwnSite.Read(rows)?.Rules is null && rows.SizeOf(SystemTables.Devices).Rows == 0))
         {
             return after;
         }

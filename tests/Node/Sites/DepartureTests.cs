@@ -9,13 +9,14 @@ public sealed class DepartureTests
 {
     private const string Three = """{"sites":["eu","us","ap"]}""";
     private const string Unshared = """{"sites":[]}""";
+    private const string WithSum =
+        """{"sites":["eu","us"],"conflicts":"merge","columns":[{"name":"n","type":"number","merge":"sum"}]}""";
 
     [Fact]
     public async Task Definition_without_sites_keeps_the_sharing_and_its_rules()
     {
         await using var eu = await StartAsync("eu");
-        await eu.WriteAsync("PUT", Table,
-            """{"sites":["eu","us"],"conflicts":"merge","columns":[{"name":"n","type":"number","merge":"sum"}]}""");
+        await eu.WriteAsync("PUT", Table, WithSum);
         await eu.WriteAsync("PUT", Table, """{"maxRows":5,"columns":[{"name":"n","type":"number"}]}""");
         var kept = (await eu.GetAsync(Table)).Json;
         Assert.Equal(
@@ -37,11 +38,8 @@ public sealed class DepartureTests
     {
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");
-        var (site, other) = withDevice == 0 ? (eu, us) : (us, eu);
-        await ShareAsync(
-            """{"sites":["eu","us"],"conflicts":"merge","columns":[{"name":"n","type":"number","merge":"sum"}]}""",
-            eu,
-            us);
+        var site = withDevice == 0 ? eu : us;
+        await ShareAsync(WithSum, eu, us);
         await UploadAsync(1, "null");
 
         await eu.WriteAsync("PUT", Table, """{"sites":[],"columns":[{"name":"n","type":"number"}]}""");
@@ -49,7 +47,6 @@ public sealed class DepartureTests
         await UploadAsync(2, """{"n":0}""");
 
         Assert.Equal("""{"n":2}""", (await site.GetAsync($"{Table}/rows/1")).Text);
-        Assert.False((await other.GetAsync(Table)).Json.TryGetProperty("conflicts", out _));
 
         async Task UploadAsync(int number, string seen)
         {

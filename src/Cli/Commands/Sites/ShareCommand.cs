@@ -21,7 +21,13 @@ internal static class ShareCommand
             HelpName = "[prefix=]site",
             AllowMultipleArgumentsPerToken = true,
         };
-        var command = new Command("share", "Shares a table with other clusters: each of them reads and writes it, also while it is cut off.") { name, with, conflicts, homes };
+        var addSums = new Option<bool>("--add-sums")
+        {
+            Description = "Shares rows that have sums. If another site has these rows too, their values add up.",
+        };
+        var command = new Command(
+            "share", "Shares a table with other clusters: each of them reads and writes it, also while it is cut off.")
+        { name, with, conflicts, homes, addSums };
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
             var sites = await client.Sites.ListAsync(context.Cancellation);
@@ -35,13 +41,44 @@ internal static class ShareCommand
                     "Link the clusters first: raftctl site add us http://us1:8001");
             }
 
-            return await ChangeAsync(context, client, context.Parsed.GetRequiredValue(name), found => found with
+            var (table, stated) = (context.Parsed.GetRequiredValue(name), context.Parsed.GetValue(homes) ?? []);
+            var rule = context.Parsed.GetValue(conflicts) ?? (stated.Length > 0 ? ConflictRule.Home : null);
+            var before = await FindAsync(client, table, context.Cancellation);
+            var dropsRules = before?.Sites is null && rule is not (null or ConflictRule.Merge);
+            if (!dropsRules && !context.Parsed.GetValue(addSums) && before is { Sites: null }
+                && before.Columns?.FirstOrDefault(static column => column.Merge == ColumnMerge.Sum) is { } sum
+                && await HasRowsAsync(client, table, context.Cancellation))
+            {
+                return context.Fail(
+                    ExitCodes.Refused,
+                    "table-conflict",
+                    $"the column {sum.Name} is a sum: if another site has rows of {table} too, their values add up",
+                    "Drop the table at all sites but one, and share it there with --add-sums: the others copy it. "
+                    + "To add the values up, use --add-sums at each site");
+            }
+
+            var code = await ChangeAsync(context, client, table, found => found with
             {
                 Sites = [.. (found.Sites ?? [sites.Name]).Union(others)],
-                Conflicts = context.Parsed.GetValue(conflicts) ?? (context.Parsed.GetValue(homes) is { Length: > 0 } ? ConflictRule.Home : found.Conflicts),
-                Home = context.Parsed.GetValue(homes) is { Length: > 0 } stated ? HomesOf(stated, sites.Name)
-                    : found.Home ?? (context.Parsed.GetValue(conflicts) == ConflictRule.Home ? HomesOf([], sites.Name) : null),
+                Conflicts = rule ?? found.Conflicts,
+                Columns = dropsRules && found.Columns is { } columns
+                    ? [.. columns.Select(static column => column with { Merge = null })]
+                    : found.Columns,
+                Home = stated.Length > 0 || (found.Home is null && rule == ConflictRule.Home)
+                    ? HomesOf(stated, sites.Name)
+                    : found.Home,
             });
+            if (code == ExitCodes.Ok && dropsRules)
+            {
+                await TellLostRulesAsync(terminal, table, before, "they go only with --conflicts merge");
+            }
+            else if (code == ExitCodes.Ok && rule == ConflictRule.Merge && RulesOf(before).Count == 0)
+            {
+                await terminal.Error.WriteLineAsync(
+                    $"raftctl: no column of {table} is a sum, a set or a map, so the newest value of each column wins");
+            }
+
+            return code;
         }));
         return command;
     }
@@ -52,7 +89,15 @@ internal static class ShareCommand
         var command = new Command("unshare", "Ends the sharing of a table in this cluster. Its rows stay, here and there.") { name };
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
-            await client.Sites.UnshareAsync(context.Parsed.GetRequiredValue(name), context.Cancellation);
+            var table = context.Parsed.GetRequiredValue(name);
+            var before = await FindAsync(client, table, context.Cancellation);
+            await client.Sites.UnshareAsync(table, context.Cancellation);
+            if (RulesOf(before).Count > 0 && RulesOf(await FindAsync(client, table, context.Cancellation)).Count == 0)
+            {
+                await TellLostRulesAsync(
+                    terminal, table, before, "to share it with them again, PUT a definition that states them");
+            }
+
             return ExitCodes.Ok;
         }));
         return command;
@@ -76,6 +121,29 @@ internal static class ShareCommand
         }));
         return command;
     }
+
+    private static Task<TableDefinition?> FindAsync(
+        RaftClusterClient client, string table, CancellationToken cancellation) =>
+        client.Tables.GetAsync(table, new ReadOptions { Consistency = Consistency.Linearizable }, cancellation);
+
+    /// <summary>Only the list of tables counts their rows.</summary>
+    private static async Task<bool> HasRowsAsync(
+        RaftClusterClient client, string table, CancellationToken cancellation) =>
+        (await client.Tables.ListAsync(new ReadOptions { Consistency = Consistency.Linearizable }, cancellation))
+            .Any(found => found.Name == table && found.Rows != 0);
+
+    private static List<string> RulesOf(TableDefinition? table) =>
+    [
+        .. (table?.Columns ?? [])
+            .Where(static column => column.Merge is ColumnMerge.Sum or ColumnMerge.Set or ColumnMerge.Map)
+            .Select(static column => $"{column.Name} ({column.Merge.ToString()!.ToLowerInvariant()})"),
+    ];
+
+    private static Task TellLostRulesAsync(Terminal terminal, string table, TableDefinition? before, string advice) =>
+        RulesOf(before) is { Count: > 0 } rules
+            ? terminal.Error.WriteLineAsync(
+                $"raftctl: {table} has lost the merge rules of {string.Join(", ", rules)}: {advice}")
+            : Task.CompletedTask;
 
     /// <summary>What no beginning names stays where the table is.</summary>
     private static Dictionary<string, string> HomesOf(IEnumerable<string> stated, string own)

@@ -68,7 +68,7 @@ internal sealed class TablePut(string table, TableDefinition stated, bool isForc
             return Plan.Refuse(new Problem(ProblemCode.TableConflict, $"{belongs.Place} {belongs.Detail}", belongs.Place));
         }
 
-        after = SharingChange.KeepRulesForDevices(rows, found?.Definition, after);
+        after = SharingChange.KeepRules(rows, found?.Definition, after);
         var define = new Transaction(
             [new TableRequirement(table, found?.Revision ?? 0)],
             Condition.From(SystemTables.Tables, _key, when) is { } condition ? [condition] : [],
