@@ -73,10 +73,11 @@ public static partial class FailStop
 
     /// <summary>
     /// From now on a broken invariant ends the process wherever it is thrown, before any handler can go on from it.
+    /// <see cref="Invariant.Tolerate"/> makes the exceptions.
     /// </summary>
     public static void OnBrokenInvariants() => AppDomain.CurrentDomain.FirstChanceException += static (_, thrown) =>
     {
-        if (thrown.Exception is InvariantException broken)
+        if (thrown.Exception is InvariantException broken && !Invariant.IsTolerated)
         {
             Now(ExitCode.Internal, $"{broken.Message}\n{Environment.StackTrace}");
         }

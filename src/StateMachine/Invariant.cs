@@ -6,6 +6,18 @@ namespace RaftCluster.StateMachine;
 /// <summary>Conditions that hold in production too. When one does not, the code is broken and the process must end.</summary>
 public static class Invariant
 {
+    [ThreadStatic]
+    private static int _tolerances;
+
+    /// <summary>Whether this thread is within <see cref="Tolerate"/>.</summary>
+    public static bool IsTolerated => _tolerances > 0;
+
+    /// <summary>
+    /// Lets this thread catch an <see cref="InvariantException"/> until the result is disposed, as it must when it
+    /// reads bytes that may be damaged or made up. Elsewhere a node ends where one is thrown, before any handler runs.
+    /// </summary>
+    public static Tolerance Tolerate() => new(_tolerances++);
+
     /// <summary>Throws when <paramref name="condition"/> is false.</summary>
     /// <param name="condition">What must be true here.</param>
     /// <param name="because">Why it must, in a few words: the message of the failure.</param>
@@ -20,6 +32,13 @@ public static class Invariant
 
     [DoesNotReturn, StackTraceHidden]
     private static void Fail(string because) => throw new InvariantException(because);
+
+    /// <summary>See <see cref="Tolerate"/>. It can't be held across an await.</summary>
+    public readonly ref struct Tolerance(int before)
+    {
+        /// <summary>Ends it.</summary>
+        public void Dispose() => _tolerances = before;
+    }
 }
 
 /// <summary>An invariant does not hold: the process must stop rather than go on from here.</summary>

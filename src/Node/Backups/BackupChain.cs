@@ -174,6 +174,7 @@ internal sealed class BackupChain
         using var store = HistoryReplay.Open(folder);
         try
         {
+            using var tolerance = Invariant.Tolerate();
             new IncrementReplay(reader, store, upTo).Run();
         }
         catch (HistoryMismatchException other)

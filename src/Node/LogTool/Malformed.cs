@@ -16,6 +16,7 @@ internal static class Malformed
 
         try
         {
+            using var tolerance = Invariant.Tolerate();
             var reader = EntryCodec.ReadTransactions(entry.Payload.Span);
             while (reader.Next(out _))
             {

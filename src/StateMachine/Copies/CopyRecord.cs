@@ -144,6 +144,7 @@ public static class CopyRecord
     {
         try
         {
+            using var tolerance = Invariant.Tolerate();
             var row = Read(record);
             if (row.Merged is { IsBranched: true, IsThere: true } merged)
             {

@@ -84,6 +84,7 @@ internal sealed class CountIndex
         using var runs = new Cursor(database, Family.Meta, snapshot: 0, prefix, CountRun.Behind(prefix));
         try
         {
+            using var tolerance = Invariant.Tolerate();
             return CountRun.Cover(runs, long.MaxValue);
         }
         catch (InvariantException)

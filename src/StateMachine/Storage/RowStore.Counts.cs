@@ -68,6 +68,7 @@ public sealed partial class RowStore
             seen = Volatile.Read(ref _indexRequests);
             try
             {
+                using var tolerance = Invariant.Tolerate();
                 _ = IndexCounts(whole: 0, CancellationToken.None);
             }
             catch (Exception failed) when (failed is StorageException or InvariantException)

@@ -109,6 +109,7 @@ internal static class StoreFormat
 
         try
         {
+            using var tolerance = Invariant.Tolerate();
             return read(record.Bytes);
         }
         catch (InvariantException damage)

@@ -25,6 +25,7 @@ public sealed record StoreSurvey(AppliedPosition Position, long OldestRevision, 
         var database = StoreCheckpoint.OpenToLook(Path.GetFullPath(folder));
         try
         {
+            using var tolerance = Invariant.Tolerate();
             var sizes = new List<TableRows>();
             var cleared = ClearedRanges.Read(database);
             Walk(database, Family.Rows, (key, value) => Count(sizes, cleared, key, value), stop);

@@ -71,6 +71,7 @@ public sealed class ReadContext
 
         try
         {
+            using var tolerance = Invariant.Tolerate();
             var reader = new SpanReader(bytes[1..^CheckLength], "context");
             return Read(ref reader);
         }
