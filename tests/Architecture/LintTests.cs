@@ -23,6 +23,15 @@ public sealed class LintTests
     }
 
     [Fact]
+    public void Who_catches_a_broken_invariant_tolerates_it_first() => Assert.Empty(
+        from source in Repository.Sources()
+        where source.Path.StartsWith("src", StringComparison.Ordinal)
+        let catches = source.Text.Split('\n').Count(line => line.Contains("catch (", StringComparison.Ordinal)
+            && line.Contains("InvariantException", StringComparison.Ordinal))
+        where catches > source.Text.AsSpan().Count("Invariant.Tolerate()")
+        select source.Path);
+
+    [Fact]
     public void Code_does_not_sleep_where_a_condition_can_be_awaited() => Assert.Empty(
         Repository.Sources().Where(source => source.Names("Thread.Sleep")).Select(source => source.Path));
 }

@@ -18,10 +18,16 @@ internal sealed class EntryRoom(
     private const long Harmless = 16 << 20;
 
     /// <summary>
-    /// So much of the cluster's own work goes on on any disk: a lease may hold a lock or the address of a dead service,
-    /// and a saved position lets history go.
+    /// So short a write goes on where longer ones are refused: a lease may hold a lock or the address of a dead
+    /// service, and a saved position lets history go.
     /// </summary>
-    private const long Upkeep = 4 << 10;
+    private const long Short = 4 << 10;
+
+    /// <summary>Removals leave so much for followers, whose files differ from the leader's.</summary>
+    private const long ForFollowers = 64 << 20;
+
+    /// <summary>Even short ones leave so much: without it no file can be rewritten, so no room comes back.</summary>
+    private const long ForRewrites = 16 << 20;
 
     /// <summary>The bytes that one transaction may cost now.</summary>
     public long Most => Look(anew: true).Alone;
@@ -45,6 +51,7 @@ internal sealed class EntryRoom(
 
         try
         {
+            using var tolerance = Invariant.Tolerate();
             return isApplied ? Weigh(waiting) : Math.Max(count, Weigh(waiting[..1]));
         }
         catch (Exception unread) when (unread is StorageException or ObjectDisposedException or InvariantException)
@@ -110,18 +117,21 @@ internal sealed class EntryRoom(
         /// </summary>
         public long Together => Math.Max((Left - Own.Working - Own.Reserve) / 4, Math.Min(Alone, Harmless));
 
-        private long Left => Math.Max(0, Free - Unwritten);
+        private long Left => Math.Max(0, Free - Unwritten - Math.Min(Own.Reserve / 2, ForFollowers));
 
         public long MostFor(in TransactionView transaction)
         {
             var most = Alone;
-            if (IsLow && transaction.Transaction?.Then is [Operation.EndLeases or Operation.TrimLease])
+            var endsLeases = transaction.Transaction?.Then is [Operation.EndLeases or Operation.TrimLease];
+            if (IsLow && endsLeases)
             {
                 // Nobody paces expiry, so it leaves half of the reserve to the rewrites that give room back.
-                most = Math.Min(most, (Left - (Own.Reserve / 2)) / 2);
+                most = Math.Clamp((Free - Unwritten - (Own.Reserve / 2)) / 2, 0, most);
             }
 
-            return most < Upkeep && Growth.NamesOnlySystemTables(transaction) ? Upkeep : most;
+            var takesShort = most < Short && (Free - Unwritten > Math.Min(Own.Reserve / 2, ForRewrites)
+                || (!endsLeases && Growth.NamesOnlySystemTables(transaction)));
+            return takesShort ? Short : most;
         }
     }
 }

@@ -162,7 +162,7 @@ internal sealed partial class NodeHost(
                 store,
                 consensus.Clock,
                 logging.CreateLogger("RaftCluster.Node.Retention"),
-                room: space.Look,
+                room: space.LookNow,
                 budget: space.Budget);
             await using var keeper = options.BackupFolder is { } target
                 ? BackupKeeper.Start(

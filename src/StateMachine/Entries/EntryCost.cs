@@ -26,6 +26,9 @@ public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
     /// <summary>How a byte of a request can grow once it is stored: an element of a merged row gets a stamp.</summary>
     private const int StoredPerByte = 40;
 
+    /// <summary>What a change takes beside its row: a tombstone, and its part of the change log.</summary>
+    private const int PerChange = 128;
+
     private const int LengthOfMadeKey = 19;
 
     // By the hashes of rows. Two rows that share a hash only make the sum higher.
@@ -155,12 +158,13 @@ public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
     private void Replace(string table, ReadOnlySpan<byte> key, int stated)
     {
         var row = IsCountedWhole(table) ? 0 : LengthOfRow(table, key);
-        Bytes += row + (2 * LengthOfRecord(table, key)) + Grow(table, key, stated);
+        Bytes += PerChange + row + (2 * LengthOfRecord(table, key)) + Grow(table, key, stated);
     }
 
     /// <summary>The whole row is written anew, beside its history.</summary>
     private void Rewrite(string table, ReadOnlySpan<byte> key, int stated) =>
-        Bytes += 2 * (LengthOfRow(table, key) + LengthOfRecord(table, key) + Grow(table, key, stated));
+        Bytes += PerChange
+            + (2 * (LengthOfRow(table, key) + LengthOfRecord(table, key) + Grow(table, key, stated)));
 
     /// <summary>Nothing spares a merged record the entry's temporary files, which double a rewrite.</summary>
     private void Renew(RowName row) =>
@@ -186,7 +190,7 @@ public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
         if (_hasRecords || !IsCountedWhole(table))
         {
             Each(rows.Range(table, range, rows.Position.Revision), row =>
-                Bytes += row.Key.Length + row.Value.Length + LengthOfRecord(table, row.Key.Span));
+                Bytes += PerChange + row.Key.Length + row.Value.Length + LengthOfRecord(table, row.Key.Span));
         }
     }
 

@@ -1,3 +1,4 @@
+using System.Globalization;
 using RaftCluster.StateMachine.Storage.Rocks;
 
 namespace RaftCluster.StateMachine.Storage;
@@ -17,6 +18,17 @@ internal sealed unsafe partial class Database
             Entries = files.Entries + Number("rocksdb.num-entries-active-mem-table", family) + Number("rocksdb.num-entries-imm-mem-tables", family),
             Removals = files.Removals + Number("rocksdb.num-deletes-active-mem-table", family) + Number("rocksdb.num-deletes-imm-mem-tables", family),
         };
+    }
+
+    /// <summary>The bytes of a family's newest files and of the level that a rewrite merges them with.</summary>
+    public long BytesOfFirstStep(Family family)
+    {
+        // Two lines of heading, and for each level its number, its files and their MiB.
+        var levels = _rocks.Property("rocksdb.levelstats", _families[(int)family]).Split('\n')[2..];
+        return (MebibytesOf(0) + MebibytesOf(Math.Max(1, Number("rocksdb.base-level", family)))) << 20;
+
+        long MebibytesOf(long level) =>
+            1 + long.Parse(levels[level].AsSpan(levels[level].LastIndexOf(' ')), CultureInfo.InvariantCulture);
     }
 
     /// <summary>About how many keys a family has.</summary>
@@ -39,15 +51,7 @@ internal sealed unsafe partial class Database
     public bool HasRoomToFlush(long more = 0)
     {
         const long margin = 1 << 20;
-        try
-        {
-            var drive = new DriveInfo(OperatingSystem.IsWindows() ? Path.GetPathRoot(Folder)! : Folder);
-            return drive.AvailableFreeSpace > InMemory() + more + margin;
-        }
-        catch (IOException)
-        {
-            return true;
-        }
+        return SpaceLimit.FreeIn(Folder) > InMemory() + more + margin;
     }
 
     /// <summary>Reads every block of every file, and compares it with the checksum it was written with.</summary>
@@ -71,10 +75,12 @@ internal sealed unsafe partial class Database
     /// Rewrites all of a family without what was removed, and waits for it; others write meanwhile. RocksDB does not say when it
     /// refuses: then the files are as they were.
     /// </summary>
-    public void Rewrite(Family family)
+    /// <param name="family">The family.</param>
+    /// <param name="sparesLowest">Whether files of the lowest level stay that nothing newer overlaps.</param>
+    public void Rewrite(Family family, bool sparesLowest = false)
     {
         // No other rewrite takes the room that this one was found to have.
-        _rocks.Rewrite(_families[(int)family], isExclusive: true);
+        _rocks.Rewrite(_families[(int)family], isExclusive: true, sparesLowest: sparesLowest);
         ThrowOnBackgroundErrors();
     }
 

@@ -93,7 +93,7 @@ internal sealed unsafe partial class Database
     {
         // What is opened with these copies them, or keeps them alive by itself.
         using var tuning = new DatabaseTuning(options, opening);
-        SpaceLimit? space = new();
+        SpaceLimit? space = new(folder);
         try
         {
             space.Join(tuning.Store);
@@ -106,6 +106,11 @@ internal sealed unsafe partial class Database
                 [.. present.Select(tuning.For)],
                 readOnly: opening == OpenMode.ReadOnly);
             var opened = new Database(folder, options, rocks, present, space, lacked);
+            if (opening != OpenMode.ReadOnly)
+            {
+                space.Opened(rocks);
+            }
+
             space = null;
             return opened;
         }
@@ -198,6 +203,7 @@ internal sealed unsafe partial class Database
     /// <summary>Writes a batch atomically, into memory: the Raft log is the write-ahead log.</summary>
     public void Write(WriteBatch batch)
     {
+        Space.BeforeWrite(batch.Count == 0 ? 0 : batch.Bytes.Length);
         nint error = 0;
         RocksApi.rocksdb_write(_handle, _unlogged, batch.Handle, &error);
         ThrowOn(error);

@@ -32,6 +32,8 @@ internal sealed class DatabaseTuning : IDisposable
         RocksApi.rocksdb_options_set_max_open_files(Store, options.MaximumOpenFiles);
         // Write out steadily, so that a flush does not end in one long wait for the disk.
         RocksApi.rocksdb_options_set_bytes_per_sync(Store, 1 << 20);
+        // RocksDB would take the longest length for each new file at once, which can be all that a low disk has left.
+        RocksApi.rocksdb_options_set_allow_fallocate(Store, 0);
         // All memtables together, so that history and rows can't outgrow the memory meant for both.
         RocksApi.rocksdb_options_set_db_write_buffer_size(Store, (nuint)(2 * options.WriteBufferBytes));
         RocksApi.rocksdb_options_set_info_log_level(Store, Warnings);

@@ -111,6 +111,7 @@ internal sealed class EntryJournal : IDisposable
 
     private void Add(byte kind, ReadOnlySpan<byte> rest)
     {
+        _database.Space.BeforeWrite(rest.Length);
         var hash = new XxHash3();
         hash.Append([kind]);
         hash.Append(rest);

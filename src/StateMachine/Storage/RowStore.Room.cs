@@ -73,16 +73,12 @@ public sealed partial class RowStore
     }
 
     /// <inheritdoc/>
-    public long WorkingRoom => OnDatabase(static database => Math.Min(database.Space.Files, SpaceReturn.MostAtOnce));
+    public long WorkingRoom => OnDatabase(static database => database.Space.Working);
 
     /// <inheritdoc/>
     public void Limit(long room) => OnDatabase(database =>
     {
-        if (!database.Space.IsGivingBack)
-        {
-            database.Space.Set(room);
-        }
-
+        database.Space.Set(room - database.InMemory());
         return true;
     });
 
@@ -116,7 +112,7 @@ public sealed partial class RowStore
                     database.Flush();
                 }
 
-                return SpaceReturn.Run(database, removed, free, all, stop);
+                return SpaceReturn.Run(database, removed, () => free() - database.InMemory(), all, stop);
             });
         }
     }

@@ -13,6 +13,9 @@ internal static class SpaceReturn
     /// <summary>So much is rewritten at once at most, as RocksDB is tuned; of a smaller store all.</summary>
     public const long MostAtOnce = 512L << 20;
 
+    /// <summary>What a later step of a long rewrite may take: the files at its borders come on top.</summary>
+    private const long LongestStep = MostAtOnce + (128L << 20);
+
     /// <summary>What must stay free beside a rewrite's result.</summary>
     public const long Margin = 8L << 20;
 
@@ -43,9 +46,16 @@ internal static class SpaceReturn
     /// <returns>Whether all of it was done; otherwise it is worth another try later.</returns>
     public static bool Run(Database database, ulong removed, Func<long> free, bool all, CancellationToken stop)
     {
+        var worthwhile = Array.FindAll(_families, family => IsWorthwhile(database.FilesOf(family), all));
+        return worthwhile.Length == 0
+            || database.Space.GiveBack(() => Rewrite(database, worthwhile, removed, free, stop));
+    }
+
+    private static bool Rewrite(
+        Database database, Family[] families, ulong removed, Func<long> free, CancellationToken stop)
+    {
         var isWhole = true;
-        foreach (var (family, need) in _families
-            .Where(family => IsWorthwhile(database.FilesOf(family), all))
+        foreach (var (family, need) in families
             .Select(family => (Family: family, Need: NeedOf(database, family, free(), stop)))
             .OrderBy(static work => work.Need)
             .ToList())
@@ -56,13 +66,17 @@ internal static class SpaceReturn
             }
 
             // Looked at again: the one before may have taken a while. The result keeps rows that a reader's view still shows.
-            if (free() < need + Margin || database.HasSnapshotBefore(removed))
+            // A family that does not fit as a whole goes in steps, each of which gives its old files back.
+            var room = free() - Margin;
+            var inSteps = room < need;
+            if ((inSteps && room < Math.Max(LongestStep, database.BytesOfFirstStep(family)))
+                || database.HasSnapshotBefore(removed))
             {
                 isWhole = false;
                 continue;
             }
 
-            isWhole &= TryRewrite(database, family, free);
+            isWhole &= TryRewrite(database, family, inSteps);
         }
 
         return isWhole;
@@ -76,22 +90,10 @@ internal static class SpaceReturn
         files.Removals > 0 && (all || files.Removals >= files.Entries / WorthwhileShare);
 
     /// <returns>Whether RocksDB did it.</returns>
-    private static bool TryRewrite(Database database, Family family, Func<long> free)
+    private static bool TryRewrite(Database database, Family family, bool sparesLowest)
     {
         var before = database.FilesOf(family);
-        database.Space.IsGivingBack = true;
-        try
-        {
-            // It goes by the length of what is replaced, which is no measure here.
-            database.Space.Set(long.MaxValue);
-            database.Rewrite(family);
-        }
-        finally
-        {
-            database.Space.Set(free() - Margin);
-            database.Space.IsGivingBack = false;
-        }
-
+        database.Rewrite(family, sparesLowest);
         return database.FilesOf(family).Removals < before.Removals;
     }
 

@@ -65,7 +65,7 @@ public sealed class DiskFullTests
         var volume = new TestVolume(1 << 30, 1 << 30);
         await using var node = await StartAsync(volume, reserve: 1 << 29);
         var lease = (await node.SendAsync("POST", "/v1/leases", """{"ttl":"60s"}""")).Json.GetProperty("id").GetInt64();
-        await LowAsync(node, volume, node.Store.Unwritten + 4_000);
+        await LowAsync(node, volume, node.Store.Unwritten + (17 << 20));
 
         var answer = await node.SendAsync(verb, target.Replace("LEASE", $"{lease}", StringComparison.Ordinal), body);
 
@@ -82,13 +82,13 @@ public sealed class DiskFullTests
         var volume = new TestVolume(1 << 30, 1 << 30);
         await using var node = await TestNode.LeaderAsync(options => options with { DiskReserve = 1 << 29 }, volume);
         await node.PutAsync("big", new string('x', 500_000));
-        await LowAsync(node, volume, node.Store.Unwritten + 999_000);
+        await LowAsync(node, volume, node.Store.Unwritten + (64 << 20) + 999_000);
 
         var refused = await node.SendAsync(verb, target, body);
         Assert.Equal((507, "disk-full", "not-applied"), (refused.Status, refused.Code, refused.Outcome));
         Assert.Contains("raftctl compact", refused.Json.GetProperty("detail").GetString(), StringComparison.Ordinal);
 
-        await LowAsync(node, volume, node.Store.Unwritten + 1_100_000);
+        await LowAsync(node, volume, node.Store.Unwritten + (64 << 20) + 1_100_000);
         Assert.Equal(200, (await node.SendAsync(verb, target, body)).Status);
     }
 

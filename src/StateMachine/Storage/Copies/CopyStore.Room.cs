@@ -25,11 +25,7 @@ public sealed unsafe partial class CopyStore
     /// <summary>Says how many bytes rewrites in the background may take.</summary>
     public void Limit(long room) => Use(() =>
     {
-        if (!_space.IsGivingBack)
-        {
-            _space.Set(room);
-        }
-
+        _space.Set(room);
         return true;
     });
 
@@ -63,7 +59,7 @@ public sealed unsafe partial class CopyStore
             return false;
         }
 
-        Rewrite(free, isLow, stop);
+        Rewrite(isLow, stop);
         return true;
     });
 
@@ -84,22 +80,15 @@ public sealed unsafe partial class CopyStore
         return (bytes, rows);
     }
 
-    private void Rewrite(Func<long> free, bool isLow, CancellationToken stop)
+    private void Rewrite(bool isLow, CancellationToken stop)
     {
         using var ending = stop.Register(() => RocksApi.rocksdb_disable_manual_compaction(_rocks.Handle));
-        _space.IsGivingBack = true;
-        try
+        _ = _space.GiveBack(() =>
         {
-            // RocksDB goes by the length of what is replaced, which is no measure here.
-            _space.Set(long.MaxValue);
             // With room to spare, other rewrites go on between its steps, or writes would stall behind a long one.
             _rocks.Rewrite(_rocks.Families[Rows], isExclusive: isLow);
-        }
-        finally
-        {
-            _space.Set(free() - SpaceReturn.Margin);
-            _space.IsGivingBack = false;
-        }
+            return true;
+        });
     }
 
     /// <summary>Removes the files that hold nothing but rows of a dropped table. That needs no room.</summary>

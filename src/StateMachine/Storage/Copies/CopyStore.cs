@@ -36,6 +36,7 @@ public sealed unsafe partial class CopyStore : IDisposable
     private CopyStore(string folder, RocksFolder rocks, SpaceLimit space)
     {
         (_folder, _rocks, _space) = (folder, rocks, space);
+        space.Opened(rocks);
         _unlogged = RocksApi.rocksdb_writeoptions_create();
         RocksApi.rocksdb_writeoptions_disable_WAL(_unlogged, 1);
         _waiting = RocksApi.rocksdb_flushoptions_create();
@@ -248,7 +249,7 @@ public sealed unsafe partial class CopyStore : IDisposable
     private static CopyStore OpenFolder(string folder, RowStoreOptions options)
     {
         using var tuning = new DatabaseTuning(options, OpenMode.OrMake);
-        var (space, rows) = (new SpaceLimit(), tuning.For(Family.Rows));
+        var (space, rows) = (new SpaceLimit(folder), tuning.For(Family.Rows));
         space.Join(tuning.Store);
         // A list walks over removed keys, so RocksDB rewrites a file that has many of them close together.
         RocksApi.rocksdb_options_add_compact_on_deletion_collector_factory(rows, 2 * DenseRemovals, DenseRemovals);

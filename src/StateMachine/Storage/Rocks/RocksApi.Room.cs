@@ -25,6 +25,13 @@ internal static unsafe partial class RocksApi
     public static partial void rocksdb_livefiles_destroy(nint files);
 
     [LibraryImport(Library)]
+    public static partial void rocksdb_options_set_allow_fallocate(nint options, byte allows);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_set_options_cf(
+        nint database, nint family, int count, nint* names, nint* values, nint* error);
+
+    [LibraryImport(Library)]
     public static partial void rocksdb_disable_manual_compaction(nint database);
 
     [LibraryImport(Library)]

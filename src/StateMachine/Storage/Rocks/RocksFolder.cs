@@ -12,6 +12,9 @@ internal sealed unsafe class RocksFolder : IDisposable
     // are.
     private const byte AllLevels = 3;
 
+    // Its kSkip: of the lowest level, only the files that a newer one overlaps.
+    private const byte UpperLevels = 0;
+
     private readonly nint[] _families;
 
     private RocksFolder(nint handle, nint[] families)
@@ -115,6 +118,22 @@ internal sealed unsafe class RocksFolder : IDisposable
         return number;
     }
 
+    /// <summary>Changes an option of all families.</summary>
+    public void SetOption(string name, string value)
+    {
+        var (nameText, valueText) = (Marshal.StringToCoTaskMemUTF8(name), Marshal.StringToCoTaskMemUTF8(value));
+        foreach (var family in _families)
+        {
+            // A full disk refuses RocksDB's note of its options, which nobody reads. The option holds all the same.
+            nint error = 0;
+            RocksApi.rocksdb_set_options_cf(Handle, family, 1, &nameText, &valueText, &error);
+            RocksApi.rocksdb_free(error);
+        }
+
+        Marshal.FreeCoTaskMem(nameText);
+        Marshal.FreeCoTaskMem(valueText);
+    }
+
     /// <summary>The lengths of the first and last keys of all files.</summary>
     public long BytesOfBounds()
     {
@@ -137,11 +156,14 @@ internal sealed unsafe class RocksFolder : IDisposable
     /// <param name="isExclusive">Whether no other rewrite runs meanwhile.</param>
     /// <param name="first">The first key whose files are meant; empty for no bound.</param>
     /// <param name="last">The last one; empty for no bound.</param>
+    /// <param name="sparesLowest">Whether files of the lowest level stay that nothing newer overlaps.</param>
     public void Rewrite(
-        nint family, bool isExclusive, ReadOnlySpan<byte> first = default, ReadOnlySpan<byte> last = default)
+        nint family, bool isExclusive, ReadOnlySpan<byte> first = default, ReadOnlySpan<byte> last = default,
+        bool sparesLowest = false)
     {
         var options = RocksApi.rocksdb_compactoptions_create();
-        RocksApi.rocksdb_compactoptions_set_bottommost_level_compaction(options, AllLevels);
+        RocksApi.rocksdb_compactoptions_set_bottommost_level_compaction(
+            options, sparesLowest ? UpperLevels : AllLevels);
         RocksApi.rocksdb_compactoptions_set_exclusive_manual_compaction(options, isExclusive ? (byte)1 : (byte)0);
         fixed (byte* from = first, to = last)
         {
