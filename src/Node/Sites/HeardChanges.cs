@@ -12,16 +12,20 @@ internal static class HeardChanges
     /// <summary>How far another site's times may be ahead: its writes would win for as long.</summary>
     public static readonly TimeSpan MostAhead = TimeSpan.FromSeconds(60);
 
+    /// <summary>Parts a list of changes.</summary>
+    /// <exception cref="LinkFault">It is none.</exception>
+    public static List<SiteChange> ListOf(ReadOnlyMemory<byte> changes) =>
+        Parse(changes, static list => SiteChange.ReadAll(list).ToList());
+
     /// <summary>Reads one change of a row.</summary>
     /// <param name="change">The change.</param>
     /// <param name="table">Its table, as it is defined here.</param>
     /// <param name="now">This cluster's clock, in microseconds since 1970.</param>
     /// <exception cref="LinkFault">It can't be a row of that table, or its time is too far ahead.</exception>
-    /// <exception cref="InvariantException">Its record can't be read.</exception>
     /// <exception cref="JsonException">Its value is no JSON.</exception>
     public static SharedRecord Check(in SiteChange change, Table table, long now)
     {
-        var record = SharedRecord.Read(change.Record);
+        var record = Parse(change.Record, SharedRecord.Read);
         var row = record.Versions;
         if (change.Kind is not
                 (SiteChangeKind.Row or SiteChangeKind.Lost or SiteChangeKind.CopiedLost or SiteChangeKind.Replaced)
@@ -70,7 +74,7 @@ internal static class HeardChanges
         }
 
         using var rows = local.Store.Read();
-        var seen = SharedRecord.Read(told).Versions.Seen;
+        var seen = Parse(told, SharedRecord.Read).Versions.Seen;
         // Later writes here would get times behind these.
         var isAhead = TimeSpan.FromMicroseconds(SharedRows.LatestIn(seen) - local.Now) > MostAhead;
         return isAhead || seen.Has(Stamp.At(1, SharedRecord.Unstamped))
@@ -97,5 +101,19 @@ internal static class HeardChanges
         var isForgotten = mine.Versions.Newest is null && theirs.IsTombstone
             && SharedRows.Forgotten(rows, table.Name, revision).Has(stamp);
         return !isForgotten && mine.Lacks(theirs);
+    }
+
+    /// <summary>Bad bytes of another site are a fault of the link, and no broken invariant of this node.</summary>
+    private static T Parse<T>(ReadOnlyMemory<byte> bytes, Func<ReadOnlyMemory<byte>, T> read)
+    {
+        try
+        {
+            using var tolerance = Invariant.Tolerate();
+            return read(bytes);
+        }
+        catch (InvariantException malformed)
+        {
+            throw new LinkFault(LinkReason.Malformed, $"its answer can't be read: {malformed.Message}");
+        }
     }
 }

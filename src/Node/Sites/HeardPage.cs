@@ -49,7 +49,7 @@ internal sealed class HeardPage(LocalSite local, OwnSite own, List<LinkedTable> 
     {
         var (now, kept) = (local.Now, new HashSet<long>());
         using var rows = local.Store.Read();
-        foreach (var change in SiteChange.ReadAll(changes))
+        foreach (var change in HeardChanges.ListOf(changes))
         {
             if (change.Kind == SiteChangeKind.Commit)
             {

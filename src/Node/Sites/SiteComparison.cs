@@ -119,7 +119,7 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
         using (var rows = local.Store.Read())
         {
             // Each site drops lost versions in its own time, so they are no difference.
-            var told = SiteChange.ReadAll(page.Changes).Where(static one => one.Kind != SiteChangeKind.Lost);
+            var told = HeardChanges.ListOf(page.Changes).Where(static one => one.Kind != SiteChangeKind.Lost);
             foreach (var change in told)
             {
                 var record = HeardChanges.CheckCopied(change, table, local.Now);

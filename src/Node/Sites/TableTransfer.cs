@@ -101,7 +101,7 @@ internal sealed class TableTransfer(
     {
         using var rows = local.Store.Read();
         var now = local.Now;
-        foreach (var change in SiteChange.ReadAll(page.Changes))
+        foreach (var change in HeardChanges.ListOf(page.Changes))
         {
             var record = HeardChanges.CheckCopied(change, table.Here, now);
             if (_isFirst == true || HeardChanges.IsNew(rows, table.Here, change.Kind, record))
