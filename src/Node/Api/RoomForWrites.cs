@@ -1,5 +1,6 @@
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Space;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
@@ -24,7 +25,7 @@ internal static class RoomForWrites
     {
         var room = node.Space?.Look();
         var own = room is { IsLow: true } low
-            ? new FullDisk(node.Space!.Node, node.Space.Folder, low.Free, low.Reserve + low.Working)
+            ? new FullDisk(node.Space!.Node, node.Space.Folder, low.Free, NeededBy(low))
             : null;
         var others = own is null ? node.Consensus.VotersWithoutRoom : [];
         if ((own is null && others.Count == 0) || !Growth.IsIn(transaction))
@@ -74,6 +75,10 @@ internal static class RoomForWrites
                 : $"{left}, which is below its reserve (--disk-reserve); nothing was done: {ToDo}",
             [new FullDisk(full.Node, null, full.Free, null)]);
     }
+
+    /// <summary>A disk stays low a little beyond the threshold.</summary>
+    private static long NeededBy(Room low) =>
+        low.Free < low.Reserve + low.Working ? low.Reserve + low.Working : Reserve.Enough(low.Reserve, low.Working);
 
     private static Problem Full(string detail, IReadOnlyList<FullDisk> disks) =>
         new(ProblemCode.DiskFull, detail) { Retryable = true, FullDisks = disks };

@@ -31,6 +31,9 @@ internal sealed record LocalSite(
     /// <inheritdoc cref="Leases.LeaseKeeper.IsKeptAlive"/>
     public Func<long, bool> IsKeptAlive { get; init; } = static _ => false;
 
+    /// <inheritdoc cref="LostVersions.IsDiskLow"/>
+    public Func<bool> IsDiskLow { get; init; } = static () => false;
+
     /// <summary>The cluster's clock, in microseconds since 1970.</summary>
     public long Now => SharedChanges.Now(Consensus.Clock);
 

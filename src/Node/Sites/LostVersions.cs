@@ -8,6 +8,7 @@ namespace RaftCluster.Node.Sites;
 /// <summary>
 /// Forgets versions that lost, on the node that leads: after 30 days, and the oldest when a table has more than 100,000. It removes them by
 /// entries of the log, and counts the days by the log's own time. Versions that stand side by side are never among them.
+/// While the disks stay low, those that are older than the kept history go too: nothing else could free their room.
 /// </summary>
 /// <param name="consensus">Proposes what is to go.</param>
 /// <param name="store">The rows.</param>
@@ -15,11 +16,20 @@ namespace RaftCluster.Node.Sites;
 internal sealed class LostVersions(IProposer consensus, IStateMachine store, TimeProvider time)
 {
     private const int AtOnce = 1000;
-    private const int BytesAtOnce = 8 << 20;
+    private const int BytesAtOnce = 1 << 20;
+
+    /// <summary>A rewrite of files makes a disk low for a moment, which must cost no version.</summary>
+    internal const int LooksWhileLow = 10;
+
     private static readonly TimeSpan _period = TimeSpan.FromHours(1);
     private static readonly TimeSpan _proposal = TimeSpan.FromSeconds(10);
 
     private long? _looked;
+    private long _lowLooks;
+    private long _forgottenUpTo;
+
+    /// <summary>Whether the cluster refuses writes for lack of room.</summary>
+    public Func<bool> IsDiskLow { get; init; } = static () => false;
 
     /// <summary>The most that a table keeps.</summary>
     public long Most { get; init; } = 100_000;
@@ -27,24 +37,34 @@ internal sealed class LostVersions(IProposer consensus, IStateMachine store, Tim
     /// <summary>How long they are kept.</summary>
     public TimeSpan Longest { get; init; } = TimeSpan.FromDays(30);
 
-    /// <summary>Looks once an hour, and when a table has too many.</summary>
+    /// <summary>Looks once an hour, when a table has too many, and when a low disk has less history.</summary>
     public async ValueTask KeepAsync(CancellationToken stop)
     {
         var isDue = _looked is not { } last || time.GetElapsedTime(last) >= _period;
+        _lowLooks = IsDiskLow() ? _lowLooks + 1 : 0;
+        var (upTo, isWhole) = (_lowLooks >= LooksWhileLow ? OldestRevision() : 0, true);
         foreach (var (table, count) in store.Conflicts.Lost)
         {
-            if (isDue || count > Most)
+            if (isDue || count > Most || upTo > _forgottenUpTo)
             {
-                await ForgetAsync(table, stop);
+                isWhole &= await ForgetAsync(table, upTo, stop);
             }
         }
 
         _looked = isDue ? time.GetTimestamp() : _looked;
+        _forgottenUpTo = isWhole ? upTo : 0;
     }
 
-    private async ValueTask ForgetAsync(string table, CancellationToken stop)
+    private long OldestRevision()
     {
-        foreach (var keys in InParts(Find(table)))
+        using var rows = store.Read();
+        return rows.OldestRevision;
+    }
+
+    /// <returns>Whether all went that were to go.</returns>
+    private async ValueTask<bool> ForgetAsync(string table, long upTo, CancellationToken stop)
+    {
+        foreach (var keys in InParts(Find(table, upTo)))
         {
             using var limit = CancellationTokenSource.CreateLinkedTokenSource(stop);
             limit.CancelAfter(_proposal);
@@ -52,9 +72,11 @@ internal sealed class LostVersions(IProposer consensus, IStateMachine store, Tim
             if (await consensus.ProposeAsync(EntryCodec.EncodeTransaction(removal), Durability.Quorum, limit.Token) is not Proposal.Done)
             {
                 // Whoever leads next goes on.
-                return;
+                return false;
             }
         }
+
+        return true;
     }
 
     private static IEnumerable<List<byte[]>> InParts(List<(byte[] Key, int Length)> versions)
@@ -77,7 +99,7 @@ internal sealed class LostVersions(IProposer consensus, IStateMachine store, Tim
         }
     }
 
-    private List<(byte[] Key, int Length)> Find(string table)
+    private List<(byte[] Key, int Length)> Find(string table, long upTo)
     {
         using var rows = store.Read();
         var oldest = rows.Position.Time - (Longest.Ticks / TimeSpan.TicksPerMicrosecond);
@@ -89,7 +111,7 @@ internal sealed class LostVersions(IProposer consensus, IStateMachine store, Tim
                 continue;
             }
 
-            if (noted < oldest)
+            if (noted < oldest || row.Revision <= upTo)
             {
                 gone.Add((row.Key.ToArray(), row.Value.Length));
             }

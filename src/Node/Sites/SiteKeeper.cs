@@ -122,7 +122,7 @@ internal sealed class SiteKeeper : IAsyncDisposable
 
     private async Task LeadAsync(long term, CancellationToken over)
     {
-        var lost = new LostVersions(_local.Consensus, _local.Store, _local.Time);
+        var lost = new LostVersions(_local.Consensus, _local.Store, _local.Time) { IsDiskLow = _local.IsDiskLow };
         var tombstones = new SharedTombstones(_local, SettledOf);
         // That is hourly with the default of a week.
         var sweep = TimeSpan.FromSeconds(Math.Clamp(_options.SiteBacklog.TotalSeconds / (7 * 24), 1, 3600));

@@ -49,9 +49,12 @@ public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
     public static long WorstOf(ReadOnlySpan<byte> transaction)
     {
         var read = EntryReader.ReadAlone(transaction);
-        return read.Kind is CommandKind.Put or CommandKind.Delete
-            ? LongestRewrite
-            : Math.Min(Growth.OperationsOf(read).Sum(WorstOf), Unbounded);
+        return read.Kind switch
+        {
+            CommandKind.Put or CommandKind.Delete => LongestRewrite,
+            CommandKind.Clear => Unbounded,
+            _ => Math.Min(Growth.OperationsOf(read).Sum(WorstOf), Unbounded),
+        };
     }
 
     /// <summary>Counts the next transaction.</summary>
@@ -61,9 +64,21 @@ public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
         {
             Replace(Names.Of(transaction.Table), transaction.Key, transaction.Value.Length);
         }
-        else if (transaction.Kind != CommandKind.Clear)
+        else if (transaction.Clearing is { } clearing)
         {
-            // The rows of a clearing stay where they are until there is room.
+            // Its rows stay where they are until there is room, unless other sites must hear of each.
+            if (IsShared(clearing.Table))
+            {
+                RemoveRange(clearing.Table, clearing.Range);
+            }
+            else if (clearing.First.Then.Any(static one => one is Operation.Delete { Table: SystemTables.Tables }))
+            {
+                // The lost versions of a table that is dropped go one by one.
+                RemoveRange(SystemTables.Conflicts, SharedRows.KeysOf(clearing.Table));
+            }
+        }
+        else
+        {
             foreach (var operation in Growth.OperationsOf(transaction).TakeWhile(_ => Bytes <= most))
             {
                 Add(operation);
@@ -85,7 +100,7 @@ public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
     private static long WorstOf(Operation operation) => operation switch
     {
         Operation.DeleteRange or Operation.EndLeases or Operation.TrimLease or Operation.RenewExpiry
-            or Operation.MergeChanges or Operation.Upload => Unbounded,
+            or Operation.MergeChanges or Operation.Upload or Operation.Put { Table: SystemTables.Tables } => Unbounded,
         Operation.Get or Operation.Range => 0,
         _ => LongestRewrite,
     };
@@ -106,6 +121,10 @@ public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
             case Operation.Put { Key.IsEmpty: true } made:
                 _longestUnderMadeKey = Math.Max(_longestUnderMadeKey, made.Value.Length);
                 Bytes += Stored(made.Value.Length);
+                break;
+            case Operation.Put { Table: SystemTables.Tables } define:
+                Replace(define.Table, define.Key.Span, define.Value.Length);
+                EndSharing(Encoding.UTF8.GetString(define.Key.Span), define.Value.Span);
                 break;
             case Operation.Put put:
                 Replace(put.Table, put.Key.Span, put.Value.Length);
@@ -185,6 +204,16 @@ public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
             Replace(change.Table, SharedRecord.Read(change.Record).Key.Span, change.Record.Length));
     }
 
+    /// <summary>When a sharing ends, the open versions of its records are written anew as lost ones.</summary>
+    private void EndSharing(string table, ReadOnlySpan<byte> definition)
+    {
+        if (IsShared(table) && SharedTable.Read(table, definition) is null)
+        {
+            Each(rows.Range(SystemTables.Conflicts, SharedRows.KeysOf(table), rows.Position.Revision), conflict =>
+                Bytes += LengthOfRow(SystemTables.Versions, conflict.Key.Span));
+        }
+    }
+
     private void RemoveRange(string table, KeyRange range)
     {
         if (_hasRecords || !IsCountedWhole(table))
@@ -220,6 +249,10 @@ public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
 
         return isWhole;
     }
+
+    private bool IsShared(string table) =>
+        rows.Get(SystemTables.Tables, Encoding.UTF8.GetBytes(table), rows.Position.Revision) is { } definition
+        && SharedTable.Read(table, definition.Value.Span) is not null;
 
     private long LengthOfRow(string table, ReadOnlySpan<byte> key) =>
         rows.Get(table, key, rows.Position.Revision) is { } row ? key.Length + row.Value.Length : 0;

@@ -5,6 +5,7 @@ using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Sites;
 using RaftCluster.StateMachine.Versions;
 using RaftCluster.Tests.Node.Http;
+using RaftCluster.Tests.Node.Space;
 
 namespace RaftCluster.Tests.Node.Sites;
 
@@ -37,6 +38,49 @@ public sealed class LostVersionsTests
         Assert.Equal(["0", "1", "2", "3", "4"], await KeysAsync(node, "open", 5));
         Assert.Equal((5, 0), (node.Store.Conflicts.Open, node.Store.Conflicts.Lost.Count));
         Assert.Contains("raftcluster_conflicts_open 5\n", (await node.GetAsync("/metrics")).Text, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Disk_that_stays_low_loses_the_lost_versions_of_dropped_history()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await node.WriteAsync("PUT", "/v1/sites/eu", """{"own":true}""");
+        await node.SendAsync("PUT", "/v1/tables/lost", """{"sites":["eu","us"]}""");
+        foreach (var key in (string[])["0", "1"])
+        {
+            node.Consensus.Apply(EntryCodec.EncodeTransaction(
+                Transaction.Of(new Operation.Compact(node.Store.Applied.Revision))));
+            await node.SendAsync("PUT", $"/v1/tables/lost/rows/{key}", """{"n":2}""");
+            await MergeAsync(node, "lost", key);
+        }
+
+        var lost = new LostVersions(node.Consensus, node.Store, TimeProvider.System) { IsDiskLow = static () => true };
+        for (var look = 0; look < LostVersions.LooksWhileLow; look++)
+        {
+            Assert.Equal(2, node.Store.Conflicts.Lost["lost"]);
+            await lost.KeepAsync(TestContext.Current.CancellationToken);
+        }
+
+        Assert.Equal(["1"], await KeysAsync(node, "lost", 1));
+    }
+
+    [Fact]
+    public async Task Low_disk_lets_a_table_be_unshared_and_dropped_with_its_lost_versions()
+    {
+        var volume = new TestVolume(1 << 30, 1 << 30);
+        await using var node = await TestNode.LeaderAsync(options => options with { DiskReserve = 1 << 29 }, volume);
+        await node.WriteAsync("PUT", "/v1/sites/eu", """{"own":true}""");
+        await node.WriteAsync("PUT", "/v1/tables/t", """{"sites":["eu","us"]}""");
+        await node.SendAsync("PUT", "/v1/tables/t/rows/k", """{"n":2}""");
+        await MergeAsync(node, "t", "k");
+        Assert.Single(node.Store.Conflicts.Lost);
+        volume.Free = 1 << 28;
+        Assert.True(node.Space!.LookNow().IsLow);
+
+        Assert.Equal(507, (await node.SendAsync("PUT", "/v1/tables/t", """{"maxRows":5}""")).Status);
+        Assert.Equal(200, (await node.SendAsync("PUT", "/v1/tables/t", """{"sites":[]}""")).Status);
+        Assert.Equal(200, (await node.SendAsync("DELETE", "/v1/tables/t")).Status);
+        Assert.Empty(node.Store.Conflicts.Lost);
     }
 
     [Theory]

@@ -186,6 +186,26 @@ public sealed class SharedKeepAliveTests
         Assert.Equal(times, cost.Bytes / Length);
     }
 
+    [Theory]
+    [InlineData(true, 1)]
+    [InlineData(false, 0)]
+    public async Task Clearing_counts_against_the_disk_only_in_a_shared_table(bool isShared, int times)
+    {
+        const int Length = 100_000;
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
+        await eu.SetAsync("k", $$"""{"text":"{{new string('x', Length)}}"}""");
+        await eu.PutAsync("k", new string('x', Length));
+        var clearing = new Clearing(Transaction.Of(), isShared ? "t" : "kv", KeyRange.All, default);
+        using var rows = eu.Store.Read();
+        var cost = new EntryCost(rows, long.MaxValue);
+
+        cost.Add(EntryReader.ReadAlone(EntryCodec.EncodeTransaction(clearing)));
+
+        Assert.Equal(times, cost.Bytes / Length);
+    }
+
     /// <summary>Gives a site's entries later times. Its timers do not notice.</summary>
     private static void Advance(TestNode site, long microseconds)
     {

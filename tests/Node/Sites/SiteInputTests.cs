@@ -101,7 +101,9 @@ public sealed class SiteInputTests
         Assert.Throws<LinkFault>(() => HeardChanges.Check(Tell("", "{}"), table, 0));
         Assert.Throws<LinkFault>(() => HeardChanges.Check(Tell("1", "{}") with { Kind = SiteChangeKind.Forget }, table, 0));
         Assert.ThrowsAny<JsonException>(() => HeardChanges.Check(Tell("1", "{"), table, 0));
-        Assert.Throws<InvariantException>(() => HeardChanges.Check(Tell("1", "{}") with { Record = new byte[] { 9, 9, 9 } }, table, 0));
+        var unread = Tell("1", "{}") with { Record = new byte[] { 9, 9, 9 } };
+        Assert.Equal(LinkReason.Malformed, Assert.Throws<LinkFault>(() => HeardChanges.Check(unread, table, 0)).Reason);
+        Assert.Equal(LinkReason.Malformed, Assert.Throws<LinkFault>(() => HeardChanges.ListOf(unread.Record)).Reason);
         Assert.Equal(
             LinkReason.Version, Assert.Throws<LinkFault>(() => SitePage.Read(new byte[] { 3, 0, 0, 0, 0 })).Reason);
         Assert.Equal(LinkReason.Malformed, Assert.Throws<LinkFault>(() => SitePage.Read(new byte[] { 1, 9, 0, 0, 0 })).Reason);

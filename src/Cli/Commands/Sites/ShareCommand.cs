@@ -68,6 +68,14 @@ internal static class ShareCommand
                     ? HomesOf(stated, sites.Name)
                     : found.Home,
             });
+            if (code == ExitCodes.Ok && before is { Sites: null } && !context.Parsed.GetValue(addSums)
+                && await HasRowsAsync(client, table, context.Cancellation))
+            {
+                await terminal.Error.WriteLineAsync(
+                    $"raftctl: the rows of {table} have no times yet. Where another site has other values, the newer "
+                    + $"ones may lose: see 'raftctl conflict list {table}'");
+            }
+
             if (code == ExitCodes.Ok && dropsRules)
             {
                 await TellLostRulesAsync(terminal, table, before, "they go only with --conflicts merge");

@@ -35,8 +35,17 @@ internal abstract class RangeRemoval(string table, KeyRange range) : Write
         First with { Then = First.Then.Add(new Operation.DeleteRange(table, range.Start, range.End)) });
 
     /// <inheritdoc/>
-    public sealed override Plan Prepare(RequestContext request) =>
-        Plan.Propose(!_isOlder && Measure(request.Node.Store, table, range) is { } known ? EntryCodec.EncodeTransaction(new Clearing(First, table, range, known)) : OneByOne);
+    public sealed override Plan Prepare(RequestContext request)
+    {
+        var store = request.Node.Store;
+        var known = _isOlder ? null : Measure(store, table, range);
+        return Plan.Propose(known is not null || (!_isOlder && NeedsClearing(store))
+            ? EntryCodec.EncodeTransaction(new Clearing(First, table, range, known ?? default))
+            : OneByOne);
+    }
+
+    /// <summary>Whether even few rows must be removed together.</summary>
+    protected virtual bool NeedsClearing(IStateMachine store) => false;
 
     /// <inheritdoc/>
     public sealed override bool TryOlder() => !_isOlder && (_isOlder = true);

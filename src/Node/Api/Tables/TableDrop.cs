@@ -34,6 +34,9 @@ internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(
         _ => throw new InvariantException($"no answer for {outcome}"),
     };
 
+    /// <summary>Only a clearing removes the lost versions, which a later table of this name must not show.</summary>
+    protected override bool NeedsClearing(IStateMachine store) => store.Conflicts.Lost.ContainsKey(TableName);
+
     /// <summary>The log does not order the writes of a table without a leader, so its drop is done only when the copies know of it.</summary>
     private Result AfterCopies(RequestContext request, Result.Dropped dropped)
     {

@@ -15,6 +15,10 @@ internal sealed class TablePut(string table, TableDefinition stated, bool isForc
     private readonly byte[] _key = Encoding.UTF8.GetBytes(table);
     private bool _isOlder;
     private bool _mayPlace;
+    private bool _endsSharing;
+
+    /// <summary>Other sites hold history, and a shared table can't be dropped.</summary>
+    public override bool FreesHistory => _endsSharing;
 
     /// <inheritdoc/>
     public override async ValueTask<Decision> DecideAsync(
@@ -69,6 +73,7 @@ internal sealed class TablePut(string table, TableDefinition stated, bool isForc
         }
 
         after = SharingChange.KeepRules(rows, found?.Definition, after);
+        _endsSharing = found is { Definition.Sites.IsEmpty: false } && after.Sites.IsEmpty;
         var define = new Transaction(
             [new TableRequirement(table, found?.Revision ?? 0)],
             Condition.From(SystemTables.Tables, _key, when) is { } condition ? [condition] : [],
