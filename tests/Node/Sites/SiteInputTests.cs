@@ -2,7 +2,6 @@ using System.Text;
 using System.Text.Json;
 using RaftCluster.Node.Sites;
 using RaftCluster.Node.Tables;
-using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Sites;
 using RaftCluster.StateMachine.Versions;
 using RaftCluster.Tests.Node.Http;
