@@ -117,9 +117,8 @@ internal static class RowExpiry
         var (versions, expiries) = (before.Versions, before.Expiries);
         if (table.Columns is not null)
         {
-            // A new stamp would claim all earlier writes of this site, also those that it lost when it was set back.
-            var stamp = shared.HasSecondRules ? versions.Newest!.Stamp : NextStamp(rows, shared, versions);
-            versions = MergedWrites.Write(rows, shared, table, versions, stamp, value: null);
+            versions = MergedWrites.Write(
+                rows, shared, table, versions, NextStamp(rows, shared, versions), value: null);
         }
         else
         {

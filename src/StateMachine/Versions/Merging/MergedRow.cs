@@ -81,7 +81,7 @@ public sealed class MergedRow
     }
 
     /// <summary>Removes the row.</summary>
-    /// <param name="stamp">When, and by whom; later than <see cref="Last"/>, or just that for an expiry.</param>
+    /// <param name="stamp">When, and by whom; later than <see cref="Last"/>.</param>
     /// <param name="seen">What its writer was shown: other writes keep the row. Null for the row as it is here.</param>
     /// <param name="head">What the form without branches keeps for an update that outlives this.</param>
     /// <param name="mayBranch">Whether all who read the row know branches.</param>
