@@ -139,6 +139,9 @@ internal sealed class SecondMajorityFault(string name, string what, bool pauses)
 
         await context.HoldAsync(hold);
         await Restart.RunAsync(context, ahead[1..], chance, report);
-        await Leaderless.LostDiskFault.AwaitFilledAsync(context, wiped, chance, report);
+        if (context.UsesLeaderless)
+        {
+            await Leaderless.LostDiskFault.AwaitFilledAsync(context, wiped, chance, report);
+        }
     }
 }
