@@ -67,7 +67,11 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
         var shelf = Shelf = new SnapshotShelf(
             rows, storage.Folders, index => configurations.NewestUpTo(log, index), machineTime, (folder, why) => Log.CopyLeft(logger, folder, why));
         var install = new SnapshotInstall(storage.Folders, rows, log, progress, revisions, applying, configurations, raft, stopOverRows, logger);
-        var receiver = _receiver = new SnapshotReceiver(storage.Folders, () => votes.Term, install.Has, install.RunAsync, stop, options.Measures, logger);
+        var receiver = _receiver = new SnapshotReceiver(
+            storage.Folders, () => votes.Term, install.Has, install.RunAsync, stop, options.Measures, logger)
+        {
+            Room = options.RoomNow ?? options.Room,
+        };
         _compactor = new LogCompactor(rows, log, configurations, shelf, options, stopOverRows, time, logger);
         core.SnapshotsTo = (member, link) => new SnapshotSender(
             member, link, log, shelf, snapshotRate, () => votes.Term,

@@ -21,8 +21,15 @@ internal sealed partial class SnapshotReceiver(
     ConsensusMeasures measures,
     ILogger logger) : IAsyncDisposable
 {
+    /// <summary>A transfer leaves so much for the node's own writes, or half of the reserve.</summary>
+    private const long LeftFree = 64 << 20;
+
     private readonly AsyncLock _mutex = new();
     private int _tenths;
+    private bool _lacksRoom;
+
+    /// <summary>Looks at the disk; null when that is not watched.</summary>
+    public Func<Room>? Room { private get; init; }
 
     /// <summary>How far a snapshot has come in; null when none is.</summary>
     public SnapshotProgress? Progress { get; private set; }
@@ -70,10 +77,38 @@ internal sealed partial class SnapshotReceiver(
         }
 
         var incoming = folders.Receive(manifest);
+        if (RefuseRoom(manifest.Bytes - incoming.Received) is { } full)
+        {
+            folders.Forget();
+            Progress = new SnapshotProgress(manifest.Position.Index, 0, manifest.Bytes);
+            return Refuse(full);
+        }
+
         Log.Begun(logger, manifest.Position.Index, manifest.Bytes, incoming.Received);
         _tenths = 0;
         Note(incoming);
         return Wanted(incoming);
+    }
+
+    /// <summary>The old rows stay until the new ones are whole, so both must fit.</summary>
+    private string? RefuseRoom(long missing)
+    {
+        var (room, lacked) = (Room?.Invoke(), _lacksRoom);
+        var needed = missing + Math.Min((room?.Reserve ?? 0) / 2, LeftFree);
+        _lacksRoom = missing > 0 && room?.Free < needed;
+        if (!_lacksRoom)
+        {
+            return null;
+        }
+
+        var why = $"its disk has {room!.Free >> 20} MiB left, and the snapshot needs {(needed >> 20) + 1} MiB beside "
+            + "its old rows: give it more room, or stop it and start it with an empty data folder";
+        if (!lacked)
+        {
+            Log.NoRoom(logger, why);
+        }
+
+        return why;
     }
 
     private SnapshotReply Take(SnapshotChunk chunk)
@@ -184,5 +219,8 @@ internal sealed partial class SnapshotReceiver(
 
         [LoggerMessage(1213, LogLevel.Warning, "the snapshot at entry {Index} can't be used: {Reason}")]
         public static partial void Unfit(ILogger logger, long index, string reason);
+
+        [LoggerMessage(1214, LogLevel.Warning, "can't catch up: {Reason}")]
+        public static partial void NoRoom(ILogger logger, string reason);
     }
 }

@@ -51,7 +51,12 @@ internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func
     public Check[] Checks()
     {
         var status = consensus.Status;
-        var behind = status.CommitIndex - Math.Max(status.AppliedIndex, store.Applied.Index);
+        var applied = Math.Max(status.AppliedIndex, store.Applied.Index);
+        var behind = status.CommitIndex - applied;
+
+        // A follower that waits for a snapshot has not heard how much is committed.
+        var lacksSnapshot = status.Members.Any(
+            one => one.Configured.Member.Id == status.Self.Id && one.Snapshot?.Index > applied);
         return
         [
             new("running", IsStopping ? "the node stops" : null),
@@ -60,11 +65,21 @@ internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func
                 : status.IsNew ? "this node is new, and has yet to catch up with the others"
                 : null),
             new("drained", status.IsDrained ? "this node is drained for maintenance" : null),
-            new("applied", behind > Reach ? $"{behind} committed entries are not applied yet" : null),
+            new("applied", WhyBehind(behind, lacksSnapshot)),
             new("store", Writable()),
             // Behind "rebuilt": a node that has caught up knows all tables.
             .. IncompleteCopies() is { } incomplete ? [Copies(incomplete)] : Array.Empty<Check>(),
         ];
+    }
+
+    private static string? WhyBehind(long entries, bool lacksSnapshot)
+    {
+        if (lacksSnapshot)
+        {
+            return "this node needs a snapshot of the leader's rows";
+        }
+
+        return entries > Reach ? $"{entries} committed entries are not applied yet" : null;
     }
 
     private static Check Copies(int incomplete) => new("copies", incomplete == 0 ? null

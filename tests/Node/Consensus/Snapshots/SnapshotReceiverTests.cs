@@ -223,7 +223,22 @@ public sealed class SnapshotReceiverTests
         }
     }
 
-    private (StoreFolders, SnapshotReceiver) Start(SimulatedDisk disk, bool has = false)
+    [Fact]
+    public async Task Snapshot_is_refused_before_its_first_byte_until_it_has_room()
+    {
+        var free = _manifest.Bytes + 499;
+        (_folders, _receiver) = Start(new SimulatedDisk(), room: () => new Room(1 << 30, free, 1000, 0, IsLow: false));
+
+        var refused = await AskAsync(FrameKind.SnapshotBegin, Begin(_manifest));
+
+        Assert.Equal(SnapshotAnswer.Refused, refused.Answer);
+        Assert.Contains("empty data folder", refused.Reason, StringComparison.Ordinal);
+        Assert.Equal(new SnapshotProgress(9, 0, _manifest.Bytes), _receiver.Progress);
+        free++;
+        Assert.Equal(SnapshotAnswer.GoOn, (await AskAsync(FrameKind.SnapshotBegin, Begin(_manifest))).Answer);
+    }
+
+    private (StoreFolders, SnapshotReceiver) Start(SimulatedDisk disk, bool has = false, Func<Room>? room = null)
     {
         var folders = StoreFolders.Open(disk, Data);
         return (folders, new SnapshotReceiver(
@@ -237,7 +252,10 @@ public sealed class SnapshotReceiverTests
             },
             (code, message) => _stops.Add((code, message)),
             new ConsensusMeasures(),
-            NullLogger.Instance));
+            NullLogger.Instance)
+        {
+            Room = room,
+        });
     }
 
     private static SnapshotManifest Manifest(int id, params string[] names) => new(
