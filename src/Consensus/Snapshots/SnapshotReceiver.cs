@@ -21,6 +21,9 @@ internal sealed partial class SnapshotReceiver(
     ConsensusMeasures measures,
     ILogger logger) : IAsyncDisposable
 {
+    /// <summary>How the refusal of a snapshot begins that does not fit.</summary>
+    public const string LacksRoom = "its disk has no room for the snapshot";
+
     /// <summary>A transfer leaves so much for the node's own writes, or half of the reserve.</summary>
     private const long LeftFree = 64 << 20;
 
@@ -101,8 +104,8 @@ internal sealed partial class SnapshotReceiver(
             return null;
         }
 
-        var why = $"its disk has {room!.Free >> 20} MiB left, and the snapshot needs {(needed >> 20) + 1} MiB beside "
-            + "its old rows: give it more room, or stop it and start it with an empty data folder";
+        var why = $"{LacksRoom}: it has {room!.Free >> 20} MiB left, and needs {(needed >> 20) + 1} MiB beside "
+            + "the old rows; give it more room, or stop it and start it with an empty data folder";
         if (!lacked)
         {
             Log.NoRoom(logger, why);

@@ -48,6 +48,7 @@ internal sealed partial class SnapshotSender(
 
     private async Task RunAsync(long term)
     {
+        var startedAt = time.GetTimestamp();
         try
         {
             var copy = await shelf.TakeAsync(log.FirstIndex - 1, _begun, _disposing.Token).ConfigureAwait(false);
@@ -61,6 +62,17 @@ internal sealed partial class SnapshotSender(
             {
                 shelf.Return(copy);
             }
+        }
+        catch (SnapshotRefusedException full)
+            when (full.Message.Contains(SnapshotReceiver.LacksRoom, StringComparison.Ordinal))
+        {
+            // The copy would hold the room of rows that are deleted meanwhile, and a later one may fit.
+            // Making one reads all rows, so that takes a tenth of the time at most.
+            shelf.Expire(_begun!);
+            var rest = time.GetElapsedTime(startedAt) * 10;
+            (_begun, _pause) = (null, rest > _longestPause ? rest : _longestPause);
+            measures.SnapshotsBroken.Add();
+            Log.Broken(logger, to.Id, full.Message);
         }
         catch (Exception broken) when (broken is PeerUnavailableException or SnapshotRefusedException or IOException)
         {

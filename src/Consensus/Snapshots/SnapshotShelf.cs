@@ -143,7 +143,8 @@ internal sealed class SnapshotShelf(
         }
     }
 
-    private void Expire(ShelvedSnapshot copy)
+    /// <summary>Removes a copy, unless somebody uses it.</summary>
+    public void Expire(ShelvedSnapshot copy)
     {
         lock (_gate)
         {

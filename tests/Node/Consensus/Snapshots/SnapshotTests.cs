@@ -26,6 +26,26 @@ public sealed class SnapshotTests
     }
 
     [Fact]
+    public async Task Leader_keeps_no_copy_that_a_follower_has_no_room_for()
+    {
+        var measures = new ConsensusMeasures();
+        await using var cluster = await TestCluster.StartAsync(3, one => Often(one) with { Measures = measures });
+        var leader = await cluster.LeaderAsync(Cancellation);
+        var late = Other(cluster, leader);
+        await cluster.StopAsync(late);
+        await WriteUntilCutAsync(leader, 1);
+
+        await cluster.StartAsync(late, with: one => one with { Room = () => new Room(1 << 30, 0, 0, 0, IsLow: false) });
+
+        await UntilAsync(() => SnapshotOf(cluster[late], late) is { Sent: 0 }, "the follower waits for a snapshot");
+        var broken = measures.SnapshotsBroken.Count;
+        await UntilAsync(() => measures.SnapshotsBroken.Count > broken || Copies().Length == 0, "it is refused");
+        Assert.Empty(Copies());
+
+        string[] Copies() => Directory.GetDirectories(cluster.FolderOf(leader.Status.Self.Id), "copy.*");
+    }
+
+    [Fact]
     public async Task Empty_follower_joins_by_a_snapshot_and_keeps_it_over_a_restart()
     {
         await using var cluster = await TestCluster.StartAsync(3, Often);
