@@ -124,7 +124,7 @@ public sealed class DepartureTests
             var site = SiteRow.Read(before, name)!;
             var head = new PageHead(new OwnSite(name, site.Id), "0.2.0", 0, 0, site.Position, 0, []);
             Assert.True(
-                await new Departures(local).FollowAsync(
+                await new Departures(local, new HeardTables(local).BaseOf).FollowAsync(
                     OwnSite.Read(before)!, site, head, TestContext.Current.CancellationToken));
             using var after = us.Store.Read();
             return Departures.FindSilence(SiteRow.Read(after, name)!, head);
@@ -140,9 +140,7 @@ public sealed class DepartureTests
         await ShareAsync("""{"sites":["eu","us","ap"],"conflicts":"home","home":{"":"us"}}""", eu, us, ap);
         Assert.Equal("table-conflict", (await us.SendAsync("PUT", Table, Unshared)).Code);
 
-        // A request that is under way outlasts the cut, and would bring the owner the news.
-        await CutAsync(eu, ap);
-        await UntilAsync(async () => await IsCutOffAsync(eu, "ap") && await IsCutOffAsync(ap, "eu"));
+        await PartAsync(eu, ap);
         await us.WriteAsync("PUT", $"{Table}?force=true", Unshared);
         await HasSitesAsync(ap, "eu ap");
         Assert.Contains(
@@ -153,11 +151,6 @@ public sealed class DepartureTests
         await UntilAsync(async () => await ap.HomeAsync() == "eu");
         await ap.SetAsync("1", "{}");
         Assert.Equal((1, 0), (eu.RowsOf().Count, us.RowsOf().Count));
-
-        static async Task<bool> IsCutOffAsync(TestNode site, string other) =>
-            (await site.GetAsync("/v1/sites")).Json.GetProperty("items").EnumerateArray().Any(link =>
-                link.GetProperty("name").GetString() == other
-                && link.TryGetProperty("waits", out var why) && why.GetString() is not null);
     }
 
     [Fact]
@@ -181,12 +174,4 @@ public sealed class DepartureTests
             412, (await us.SendAsync("PUT", $"{Table}/rows/1", "{}", "If-None-Match: *", "Raft-Wait: 60s")).Status);
         await ap.SetAsync("2", "{}");
     }
-
-    private static Task HasSitesAsync(TestNode site, string sites) =>
-        UntilAsync(async () => await SitesAsync(site) == sites);
-
-    private static async Task<string> SitesAsync(TestNode site) =>
-        (await site.GetAsync(Table)).Json.TryGetProperty("sites", out var sites)
-        ? string.Join(' ', sites.EnumerateArray().Select(static name => name.GetString()))
-        : "";
 }

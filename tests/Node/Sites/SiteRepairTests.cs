@@ -1,5 +1,4 @@
 using System.Text.Json;
-using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Sites;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.Cli;
@@ -257,32 +256,4 @@ public sealed class SiteRepairTests
 
         await ProposeAsync(site, put);
     }
-
-    private static OwnSite OwnOf(TestNode site)
-    {
-        using var rows = site.Store.Read();
-        return OwnSite.Read(rows)!;
-    }
-
-    /// <summary>All that a site has, as a copy of its folder would.</summary>
-    private static List<Operation> Replayable(TestNode site) =>
-    [
-        .. new[] { SystemTables.Sites, SystemTables.Tables, SystemTables.Versions, "t" }
-            .SelectMany(
-                table =>
-                    site.RowsOf(table).Select(row => new Operation.Put(table, row.Key, row.Value, row.ContentType))),
-    ];
-
-    private static async Task<TestNode> SetBackAsync(List<Operation> rows)
-    {
-        var site = await StartAsync("us");
-        await ProposeAsync(site, [.. rows]);
-        return site;
-    }
-
-    private static async Task ProposeAsync(TestNode site, params Operation[] operations) =>
-        Assert.IsType<Proposal.Done>(
-        await site.Consensus.ProposeAsync(
-            EntryCodec.EncodeTransaction(Transaction.Of(operations)), Durability.Quorum,
-            TestContext.Current.CancellationToken));
 }

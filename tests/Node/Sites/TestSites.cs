@@ -1,5 +1,6 @@
 using System.Text.Json;
 using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Sites;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.EndToEnd.Cluster;
@@ -41,6 +42,18 @@ internal static class TestSites
 
     /// <summary>Points the links between sites back at themselves. An answer that is on its way is dropped, since the site's row has changed.</summary>
     public static Task CutAsync(params TestNode[] sites) => PointAsync(sites, isCut: true);
+
+    /// <summary>Cuts two sites, and waits out the requests under way, which would still bring definitions.</summary>
+    public static async Task PartAsync(TestNode one, TestNode other)
+    {
+        await CutAsync(one, other);
+        await UntilAsync(async () => await IsCutOffAsync(one, other) && await IsCutOffAsync(other, one));
+
+        static async Task<bool> IsCutOffAsync(TestNode site, TestNode from) =>
+            (await site.GetAsync("/v1/sites")).Json.GetProperty("items").EnumerateArray().Any(link =>
+                link.GetProperty("name").GetString() == OwnOf(from).Name
+                && link.TryGetProperty("waits", out var why) && why.GetString() is not null);
+    }
 
     public static string UrlsOf(TestNode site) => $$"""{"urls":["{{site.Self.Url.GetLeftPart(UriPartial.Authority)}}"]}""";
 
@@ -96,6 +109,43 @@ internal static class TestSites
         using var rows = site.Store.Read();
         return [.. rows.Range(table, KeyRange.All, rows.Position.Revision)];
     }
+
+    public static OwnSite OwnOf(TestNode site)
+    {
+        using var rows = site.Store.Read();
+        return OwnSite.Read(rows)!;
+    }
+
+    /// <summary>All that a site has, as a copy of its folder would.</summary>
+    public static List<Operation> Replayable(TestNode site) =>
+    [
+        .. new[] { SystemTables.Sites, SystemTables.Tables, SystemTables.Versions, "t" }
+            .SelectMany(
+                table =>
+                    site.RowsOf(table).Select(row => new Operation.Put(table, row.Key, row.Value, row.ContentType))),
+    ];
+
+    /// <summary>Starts the site <c>us</c> with what it had earlier.</summary>
+    public static async Task<TestNode> SetBackAsync(List<Operation> rows)
+    {
+        var site = await StartAsync("us");
+        await ProposeAsync(site, [.. rows]);
+        return site;
+    }
+
+    public static async Task ProposeAsync(TestNode site, params Operation[] operations) =>
+        Assert.IsType<Proposal.Done>(
+        await site.Consensus.ProposeAsync(
+            EntryCodec.EncodeTransaction(Transaction.Of(operations)), Durability.Quorum,
+            TestContext.Current.CancellationToken));
+
+    public static Task HasSitesAsync(TestNode site, string sites) =>
+        UntilAsync(async () => await SitesAsync(site) == sites);
+
+    public static async Task<string> SitesAsync(TestNode site) =>
+        (await site.GetAsync(Table)).Json.TryGetProperty("sites", out var sites)
+        ? string.Join(' ', sites.EnumerateArray().Select(static name => name.GetString()))
+        : "";
 
     public static Task UntilAsync(Func<Task<bool>> holds) => Eventually.HoldsAsync("the sites have got there", TimeSpan.FromMinutes(1), holds);
 

@@ -1,0 +1,178 @@
+using System.Text;
+using RaftCluster.Node.Sites;
+using RaftCluster.StateMachine;
+using RaftCluster.Tests.Node.Http;
+using static RaftCluster.Tests.Node.Sites.TestSites;
+
+namespace RaftCluster.Tests.Node.Sites;
+
+/// <summary>The rows of a dropped table stay out of a later table of its name.</summary>
+public sealed class SuccessorTests
+{
+    private const string Two = """{"sites":["eu","us"]}""";
+    private const string Three = """{"sites":["eu","us","ap"]}""";
+    private const string Unshared = """{"sites":[]}""";
+
+    [Theory]
+    [InlineData(true, true)]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    public async Task Site_that_went_back_in_time_keeps_the_dropped_table_apart(bool isRestored, bool hadCopied)
+    {
+        await using var eu = await StartAsync("eu");
+        var backup = await BackUpAndDropAsync(eu, isRestored, hadCopied, andMakeAnew: true);
+
+        await using var us = await SetBackAsync(backup);
+        await LinkAsync(eu, us);
+        await us.WaitsAsync("definition", "here is not shared");
+        Assert.Equal(("new", "old"), (KeysOf(eu), KeysOf(us)));
+
+        await us.WriteAsync("DELETE", Table);
+        await us.SeesAsync("new", "{}");
+        await MeetAsync(eu, us);
+        Assert.Equal(("new", "new"), (KeysOf(eu), KeysOf(us)));
+    }
+
+    [Fact]
+    public async Task Restored_table_comes_back_at_the_others_only_when_shared_again()
+    {
+        await using var eu = await StartAsync("eu");
+        var backup = await BackUpAndDropAsync(eu, isRestored: true, hadCopied: true, andMakeAnew: false);
+
+        await using var us = await SetBackAsync(backup);
+        await eu.WriteAsync("PUT", "/v1/sites/us", UrlsOf(us));
+        await eu.WaitsAsync("definition", "a sharing that has ended");
+        await LinkAsync(eu, us);
+        await HasSitesAsync(us, "");
+        Assert.Equal(404, (await eu.GetAsync(Table)).Status);
+
+        await us.WriteAsync("PUT", Table, """{"sites":["us","eu"]}""");
+        await eu.SeesAsync("old", "{}");
+    }
+
+    [Fact]
+    public async Task Site_that_was_away_keeps_the_dropped_table_apart()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareOldAsync(Two, eu, us);
+        await PartAsync(eu, us);
+        await DropAsync(eu);
+        await MakeAnewAsync(eu, Two);
+
+        await eu.WriteAsync("PUT", "/v1/sites/us", UrlsOf(us));
+        await eu.WaitsAsync("definition", "a sharing that has ended");
+        await LinkAsync(eu, us);
+        await us.WaitsAsync("definition", "here is not shared");
+        Assert.Equal(("new", "old"), (KeysOf(eu), KeysOf(us)));
+
+        await us.WriteAsync("PUT", Table, Two);
+        await eu.SeesAsync("old", "{}");
+        await us.SeesAsync("new", "{}");
+    }
+
+    [Theory]
+    [InlineData("""{"sites":["us","eu","ap"]}""")]
+    [InlineData("""{"sites":["eu","us","ap"]}""")]
+    [InlineData("""{"sites":["eu","ap","us"]}""")]
+    public async Task Third_site_that_was_away_keeps_the_dropped_table_apart(string definition)
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var ap = await StartAsync("ap");
+        await ShareOldAsync(definition, eu, us, ap);
+        await PartAsync(eu, us);
+        await PartAsync(ap, us);
+        await DropAsync(eu, ap);
+        await MakeAnewAsync(eu, Three);
+        await ap.SeesAsync("new", "{}");
+
+        await LinkAsync(eu, us, ap);
+        await HasSitesAsync(us, "");
+        await MeetAsync(eu, ap);
+        Assert.Equal(("new", "old", "new"), (KeysOf(eu), KeysOf(us), KeysOf(ap)));
+    }
+
+    [Fact]
+    public async Task Site_that_left_and_was_let_in_again_merges_with_one_that_was_away()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var ap = await StartAsync("ap");
+        await ShareOldAsync(Three, eu, us, ap);
+        await PartAsync(eu, us);
+        await PartAsync(ap, us);
+        await DropAsync(ap);
+        await HasSitesAsync(eu, "eu us");
+        await UntilAsync(() => Task.FromResult(CopiesOf(ap, "eu") == 0 && CopiesOf(eu, "ap") == 0));
+        await eu.WriteAsync("PUT", Table, Three);
+        await ap.SeesAsync("old", "{}");
+
+        await LinkAsync(ap, us);
+        await MeetAsync(ap, us);
+        Assert.Equal("eu us ap", await SitesAsync(us));
+    }
+
+    /// <returns>What us had while both shared the old table.</returns>
+    private static async Task<List<Operation>> BackUpAndDropAsync(
+        TestNode eu, bool isRestored, bool hadCopied, bool andMakeAnew)
+    {
+        await using var us = await StartAsync("us");
+        await ShareOldAsync(Two, eu, us);
+        await PartAsync(eu, us);
+        var backup = Replayable(us);
+        if (isRestored)
+        {
+            backup.Add((OwnOf(us) with { Cluster = 1 }).ToPut());
+        }
+
+        if (!hadCopied)
+        {
+            using var rows = us.Store.Read();
+            backup.Add((SiteRow.Read(rows, "eu")! with { Copied = [] }).ToPut());
+        }
+
+        await LinkAsync(eu, us);
+        await DropAsync(eu, us);
+        await UntilAsync(() => Task.FromResult(CopiesOf(eu, "us") == 0 && CopiesOf(us, "eu") == 0));
+        if (andMakeAnew)
+        {
+            await MakeAnewAsync(eu, Two);
+            await MeetAsync(eu, us);
+        }
+
+        await PartAsync(eu, us);
+        return backup;
+    }
+
+    private static async Task ShareOldAsync(string definition, params TestNode[] sites)
+    {
+        await ShareAsync(definition, sites);
+        await sites[0].SetAsync("old", "{}");
+        await Task.WhenAll(sites.Select(static site => site.SeesAsync("old", "{}")));
+    }
+
+    private static async Task DropAsync(params TestNode[] sites)
+    {
+        foreach (var site in sites)
+        {
+            await site.WriteAsync("PUT", Table, Unshared);
+            await site.WriteAsync("DELETE", Table);
+        }
+    }
+
+    private static async Task MakeAnewAsync(TestNode site, string definition)
+    {
+        await site.WriteAsync("PUT", Table, definition);
+        await site.SetAsync("new", "{}");
+    }
+
+    private static int CopiesOf(TestNode site, string other)
+    {
+        using var rows = site.Store.Read();
+        return SiteRow.Read(rows, other)!.Copied.Length;
+    }
+
+    private static string KeysOf(TestNode site) =>
+        string.Join(' ', site.RowsOf().Select(static row => Encoding.UTF8.GetString(row.Key.Span)));
+}
