@@ -90,6 +90,13 @@ internal sealed class LeaderlessRows(CopyParts parts, Quorums quorums, Transitio
             return parts.Measures.Count(refusal);
         }
 
+        if (readable is null && wanted.Steps is not null)
+        {
+            // Steps build on the row. Defaults in its place would reset its sums unsaid.
+            var tooFew = await RepairAsync(copy, place, gathered, cancellation).ConfigureAwait(false);
+            return parts.Measures.Count(tooFew ?? new RowOutcome.Unreadable());
+        }
+
         write = write with
         {
             HasMajority = Math.Min(gathered.Answered, gathered.Quorum.Needed) >= gathered.Quorum.All.Majority,

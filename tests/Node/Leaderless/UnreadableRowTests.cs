@@ -77,6 +77,25 @@ public sealed class UnreadableRowTests
         Assert.Null(await copies[2].ValueAsync("deleted", _alone));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Patch_of_an_unreadable_row_fails_as_its_read_does(bool makesMissingRow)
+    {
+        await using var copies = TestCopies.Start(2, Merged);
+        foreach (var node in copies.Nodes)
+        {
+            await StoreAsync(node, "a", [1, 3, 9]);
+        }
+
+        var patch = new WantedWrite { Steps = [new RowStep(StepKind.Patch, "", """{"n":1}"""u8.ToArray())] };
+        patch = makesMissingRow ? patch with { Defaults = "{}"u8.ToArray() } : patch;
+
+        Assert.IsType<RowOutcome.Unreadable>(await copies[1].WriteAsync("a", patch));
+        Assert.IsType<RowOutcome.Unreadable>(await copies[1].GetAsync("a", _all));
+        Assert.Equal(!makesMissingRow, await copies[1].WriteAsync("missing", patch) is RowOutcome.Absent);
+    }
+
     [Fact]
     public async Task Sound_copy_replaces_an_unreadable_one()
     {
