@@ -172,7 +172,11 @@ public sealed record DiskInfo
 /// <param name="Index">The entry it stands at.</param>
 /// <param name="Bytes">How many bytes have arrived.</param>
 /// <param name="TotalBytes">How many it has.</param>
-public sealed record SnapshotInfo(long Index, long Bytes, long TotalBytes);
+public sealed record SnapshotInfo(long Index, long Bytes, long TotalBytes)
+{
+    /// <summary>Whether the member's disk has no room for it. Only that member knows.</summary>
+    public bool LacksRoom { get; init; }
+}
 
 /// <summary>Whether one node is ready to serve: <c>GET /readyz</c>.</summary>
 /// <param name="Endpoint">The node that was asked.</param>

@@ -50,7 +50,11 @@ public sealed record MemberStatus(
 /// <param name="Index">The entry it stands at.</param>
 /// <param name="Sent">The bytes that the receiver has.</param>
 /// <param name="Total">The bytes of all its files.</param>
-public sealed record SnapshotProgress(long Index, long Sent, long Total);
+public sealed record SnapshotProgress(long Index, long Sent, long Total)
+{
+    /// <summary>Whether the receiver's disk had no room for it at the last try. Only the receiver knows.</summary>
+    public bool LacksRoom { get; init; }
+}
 
 /// <summary>The room on another node's disk, as it says with each answer to its leader.</summary>
 /// <param name="Free">Its free bytes.</param>

@@ -43,6 +43,8 @@ public sealed class DoctorTests
         { "clock source", "clock source", "Note", "hpet" },
         { "no backups", "backup", "Warning", "the backups in /backups fail: no room" },
         { "copies", "copies", "Warning", "is incomplete" },
+        { "copies on a low disk", "copies", "Warning", "counts for no read: its disk is low" },
+        { "no room for snapshot", "disk", "Critical", "its disk has no room for a snapshot of 3 GiB" },
         { "copies", "copies", "Critical", "7 partitions of carts have no majority" },
         { "copies", "copies", "Warning", "5 rows wait for n1" },
     };
@@ -73,6 +75,8 @@ public sealed class DoctorTests
 
     [Theory]
     [InlineData("drained", 0)]
+    [InlineData("snapshot", 0)]
+    [InlineData("caught up without the snapshot", 0)]
     [InlineData("away", 1)]
     [InlineData("most away", 2)]
     public void The_worst_is_the_exit_code(string ill, int code) =>
@@ -151,6 +155,14 @@ public sealed class DoctorTests
         "heartbeatIntervalMs":100,"maxClockSkewMs":30000,"keepHistoryMs":86400000,"keepRevisions":null,"options":{{options}}}
         """;
 
+    private static SnapshotInfo? SnapshotOf(string ill) => ill switch
+    {
+        "snapshot" => new(40_000, 0, 3L << 30),
+        "no room for snapshot" => new(40_000, 0, 3L << 30) { LacksRoom = true },
+        "caught up without the snapshot" => new(30_000, 0, 3L << 30) { LacksRoom = true },
+        _ => null,
+    };
+
     private static Patient Patient(string id, string ill)
     {
         var url = new Uri($"http://127.0.0.1:800{id[1]}");
@@ -182,12 +194,13 @@ public sealed class DoctorTests
                     Id = member,
                     Role = "voter",
                     LastContactMs = ill == "silent" && member == "n2" ? 60_000 : 10,
+                    Snapshot = third && member == id ? SnapshotOf(ill) : null,
                 }),
             ],
             Backup = ill == "no backups" && third ? new BackupStatus("/backups", null, null, null, null, null, _now, "no room") : null,
             Disk = ill switch
             {
-                "disk low" when third => disk with { Low = true, Free = 1 << 20 },
+                "disk low" or "copies on a low disk" when third => disk with { Low = true, Free = 1 << 20 },
                 "disk short" when third => disk with { Free = 1L << 30 },
                 "no reserve" when third => disk with { Reserve = 0 },
                 "aside" when third => disk with { Aside = 5 },
@@ -199,7 +212,7 @@ public sealed class DoctorTests
             Node = id,
             Version = ill == "version" && third ? "0.9.0" : "0.1.0",
             Protocol = 3,
-            Copies = ill == "copies" && third
+            Copies = ill is "copies" or "copies on a low disk" && third
                 ? new CopiesInfo(1, 1000, [new CopyPeerInfo("n1", 5, 100_000)])
                 {
                     Placed = [new PlacedInfo("carts", 0, false, []) { Unavailable = 7 }],

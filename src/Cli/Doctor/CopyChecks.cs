@@ -20,9 +20,7 @@ internal static class CopyChecks
 
         yield return copies.Incomplete == 0
             ? new Finding(Severity.Good, Check, patient.Name, "it has lost no rows of the tables without a leader")
-            : new Finding(
-                Severity.Warning, Check, patient.Name, string.Create(CultureInfo.InvariantCulture, $"its copy of {copies.Incomplete} of the tables without a leader is incomplete, and counts for no read"),
-                "Start all voters: they fill it. If a majority of the disks is lost, run 'raftctl table compare TABLE --accept-loss'.");
+            : Incomplete(patient, copies.Incomplete);
         foreach (var finding in (copies.Placed ?? []).SelectMany(table => Of(patient, table)))
         {
             yield return finding;
@@ -39,6 +37,21 @@ internal static class CopyChecks
                     isOverdue ? $"Bring {peer.Node} back or remove it: no deleted row is forgotten while a member is away." : null);
             }
         }
+    }
+
+    private static Finding Incomplete(Patient patient, long tables)
+    {
+        var said = string.Create(
+            CultureInfo.InvariantCulture,
+            $"its copy of {tables} of the tables without a leader is incomplete, and counts for no read");
+        return patient.View.Status?.Disk is { Low: true }
+            ? new Finding(
+                Severity.Warning, Check, patient.Name, $"{said}: its disk is low, so it takes no rows",
+                "Give the disk more room: the others then fill the copy.")
+            : new Finding(
+                Severity.Warning, Check, patient.Name, said,
+                "Start all voters: they fill it. If a majority of the disks is lost, run "
+                + "'raftctl table compare TABLE --accept-loss'.");
     }
 
     private static IEnumerable<Finding> Of(Patient leader, PlacedInfo table)

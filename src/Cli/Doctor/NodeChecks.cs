@@ -18,7 +18,7 @@ internal static class NodeChecks
     internal static IEnumerable<Finding> Of(Patient patient, long? lag) =>
     [
         .. Disk(patient), .. Sync(patient), .. State(patient, lag), .. Elections(patient), .. Retention(patient), .. Certificate(patient), .. Backups(patient), .. Clock(patient),
-        .. CopyChecks.Of(patient),
+        .. Snapshot(patient), .. CopyChecks.Of(patient),
     ];
 
     private static IEnumerable<Finding> Disk(Patient patient)
@@ -49,6 +49,19 @@ internal static class NodeChecks
             yield return new Finding(
                 Severity.Note, check, patient.Name, $"{Bytes.Show(disk.Aside)} are in damaged logs that were set aside",
                 $"Once nobody wants to look at them, remove the folders damaged.N in {disk.Folder}.");
+        }
+    }
+
+    private static IEnumerable<Finding> Snapshot(Patient patient)
+    {
+        var status = patient.View.Status;
+        if (status?.Members.FirstOrDefault(member => member.Id == status.Node)?.Snapshot is { LacksRoom: true } snapshot
+            && snapshot.Index > status.AppliedIndex)
+        {
+            yield return new Finding(
+                Severity.Critical, "disk", patient.Name,
+                $"it can't catch up: its disk has no room for a snapshot of {Bytes.Show(snapshot.TotalBytes)}",
+                "Give the disk more room. Or, while the other nodes are well, start the node with an empty folder.");
         }
     }
 

@@ -83,7 +83,7 @@ internal sealed partial class SnapshotReceiver(
         if (RefuseRoom(manifest.Bytes - incoming.Received) is { } full)
         {
             folders.Forget();
-            Progress = new SnapshotProgress(manifest.Position.Index, 0, manifest.Bytes);
+            Progress = new SnapshotProgress(manifest.Position.Index, 0, manifest.Bytes) { LacksRoom = true };
             return Refuse(full);
         }
 
@@ -172,7 +172,7 @@ internal sealed partial class SnapshotReceiver(
         try
         {
             folders.Forget();
-            Progress = null;
+            Progress = Progress is { } begun ? begun with { Sent = 0, LacksRoom = true } : null;
             return Refuse(full.Message);
         }
         catch (DiskException failed)

@@ -73,6 +73,7 @@ internal sealed partial class NodeHost
         {
             Ending = ending.Token,
             IncompleteCopies = () => leaderless is { Tables.Leaderless.Count: > 0 } ? leaderless.Incomplete : null,
+            IsDiskLow = () => space?.Room.IsLow == true,
         };
         var feeds = new ChangeHub(consensus, store, FeedLimits.Of(options), time, history.CursorMark);
         feeds.Dropped.IsDiskLow = () => space?.Look().IsLow == true;

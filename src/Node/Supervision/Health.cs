@@ -44,6 +44,9 @@ internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func
     /// </summary>
     public Func<int?> IncompleteCopies { get; init; } = static () => null;
 
+    /// <summary>Whether this node's disk is low. Its copy then takes no rows.</summary>
+    public Func<bool> IsDiskLow { get; init; } = static () => false;
+
     /// <summary>What must be so for this node to serve tables without a leader. Those need no log.</summary>
     public Check[] LeaderlessChecks() => Array.FindAll(Checks(), check => check.Name is not ("leader" or "applied"));
 
@@ -55,8 +58,7 @@ internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func
         var behind = status.CommitIndex - applied;
 
         // A follower that waits for a snapshot has not heard how much is committed.
-        var lacksSnapshot = status.Members.Any(
-            one => one.Configured.Member.Id == status.Self.Id && one.Snapshot?.Index > applied);
+        var snapshot = status.Members.FirstOrDefault(one => one.Member.Id == status.Self.Id)?.Snapshot;
         return
         [
             new("running", IsStopping ? "the node stops" : null),
@@ -65,26 +67,32 @@ internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func
                 : status.IsNew ? "this node is new, and has yet to catch up with the others"
                 : null),
             new("drained", status.IsDrained ? "this node is drained for maintenance" : null),
-            new("applied", WhyBehind(behind, lacksSnapshot)),
+            new("applied", WhyBehind(behind, snapshot?.Index > applied ? snapshot : null)),
             new("store", Writable()),
             // Behind "rebuilt": a node that has caught up knows all tables.
-            .. IncompleteCopies() is { } incomplete ? [Copies(incomplete)] : Array.Empty<Check>(),
+            .. IncompleteCopies() is { } incomplete ? [new("copies", WhyUnfilled(incomplete))] : Array.Empty<Check>(),
         ];
     }
 
-    private static string? WhyBehind(long entries, bool lacksSnapshot)
+    private static string? WhyBehind(long entries, SnapshotProgress? awaited) => awaited switch
     {
-        if (lacksSnapshot)
+        { LacksRoom: true } => "this node needs a snapshot of the leader's rows, and its disk has no room for it",
+        not null => "this node needs a snapshot of the leader's rows",
+        _ => entries > Reach ? $"{entries} committed entries are not applied yet" : null,
+    };
+
+    private string? WhyUnfilled(int tables)
+    {
+        if (tables == 0)
         {
-            return "this node needs a snapshot of the leader's rows";
+            return null;
         }
 
-        return entries > Reach ? $"{entries} committed entries are not applied yet" : null;
+        var copy = $"this node's copy of {tables} of the tables without a leader";
+        return IsDiskLow()
+            ? $"the others can't fill {copy}, because its disk is low: give the disk more room"
+            : $"the others have yet to fill {copy}: see 'raftctl table copies TABLE'";
     }
-
-    private static Check Copies(int incomplete) => new("copies", incomplete == 0 ? null
-        : $"the others have yet to fill this node's copy of {incomplete} of the tables without a leader: see 'raftctl "
-            + $"table copies TABLE'");
 
     /// <summary>
     /// Whether the disk takes writes, as it was within <see cref="_writableFor"/>. One thread tries, whoever asks meanwhile: a disk that

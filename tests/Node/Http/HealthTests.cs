@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Supervision;
 using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Leases;
@@ -118,6 +119,44 @@ public sealed class HealthTests
 
         incomplete = 0;
         Assert.All(health.Checks(), check => Assert.Null(check.Wrong));
+    }
+
+    [Theory]
+    [InlineData(2, false, "the others have yet to fill this node's copy of 2 of the tables without a leader: see "
+        + "'raftctl table copies TABLE'")]
+    [InlineData(2, true, "the others can't fill this node's copy of 2 of the tables without a leader, because its "
+        + "disk is low: give the disk more room")]
+    [InlineData(0, true, null)]
+    public async Task A_copy_that_waits_for_room_names_the_disk(int incomplete, bool isLow, string? said)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        var health = new Health(node.Consensus, node.Store, () => null, TimeProvider.System)
+        {
+            IncompleteCopies = () => incomplete,
+            IsDiskLow = () => isLow,
+        };
+
+        Assert.Equal(said, Assert.Single(health.Checks(), check => check.Name == "copies").Wrong);
+    }
+
+    [Theory]
+    [InlineData(false, "")]
+    [InlineData(true, ", and its disk has no room for it")]
+    public async Task A_node_that_needs_a_snapshot_is_not_ready_until_it_catches_up(bool lacksRoom, string why)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        var snapshot = new SnapshotProgress(node.Store.Applied.Index + 1, 0, 1000) { LacksRoom = lacksRoom };
+        node.Consensus.Shown = status => status with { Members = [status.Members[0] with { Snapshot = snapshot }] };
+
+        Assert.Equal(
+            (503, $"[-]applied: this node needs a snapshot of the leader's rows{why}\nreadyz failed\n"),
+            await TextAsync(node, "/readyz"));
+        Assert.Equal((200, "ok\n"), await TextAsync(node, "/readyz?leaderless=true"));
+        var shown = (await node.GetAsync("/v1/cluster")).Json.GetProperty("members")[0].GetProperty("snapshot");
+        Assert.Equal(lacksRoom, shown.GetProperty("lacksRoom").GetBoolean());
+
+        await node.PutAsync("a", "v");
+        Assert.Equal((200, "ok\n"), await TextAsync(node, "/readyz"));
     }
 
     private static async Task<(int, string)> TextAsync(TestNode node, string target)

@@ -55,7 +55,11 @@ internal sealed record ClusterMemberBody(
 
 internal sealed record RoomBody([Described("Its free bytes.", Least = 0)] long Free, bool Low);
 
-internal sealed record SnapshotBody(long Index, long Bytes, long TotalBytes);
+internal sealed record SnapshotBody(
+    long Index,
+    long Bytes,
+    long TotalBytes,
+    [Described("Whether the member's disk has no room for it. Only that member knows.")] bool LacksRoom);
 
 [Described("The contents of a node's disk, by kind, in bytes; the sizes are at most 2 s old.", Name = "Disk")]
 internal sealed record DiskBody(

@@ -74,6 +74,8 @@ internal static class ClusterView
         return new(
             member.Id, member.Role, member.Url, member.Peer, member.MatchIndex, member.Lag, member.LastContactMs, status.StateVersion,
             Disk: status.Room is { } room ? new(room.Free, room.IsLow) : null,
-            Snapshot: status.Snapshot is { } snapshot ? new(snapshot.Index, snapshot.Sent, snapshot.Total) : null);
+            Snapshot: status.Snapshot is { } snapshot
+                ? new(snapshot.Index, snapshot.Sent, snapshot.Total, snapshot.LacksRoom)
+                : null);
     }
 }

@@ -190,11 +190,13 @@ public sealed class SnapshotReceiverTests
                 _stops.Clear();
                 var disk = new SimulatedDisk { FailAt = failAt, IsFull = full };
                 SnapshotReply? reply = null;
+                var isBegun = false;
                 try
                 {
                     (_folders, _receiver) = Start(disk);
                     reply = await AskAsync(FrameKind.SnapshotBegin, Begin(_manifest));
-                    reply = reply is { Answer: SnapshotAnswer.GoOn }
+                    isBegun = reply is { Answer: SnapshotAnswer.GoOn };
+                    reply = isBegun
                         ? await AskAsync(FrameKind.SnapshotChunk, Chunk(_manifest.Id, 0, 0, _contents[0]))
                         : reply;
                 }
@@ -217,6 +219,7 @@ public sealed class SnapshotReceiverTests
                 {
                     Assert.Equal(SnapshotAnswer.Refused, told.Answer);
                     Assert.Null(_folders.Incoming);
+                    Assert.Equal(isBegun, _receiver.Progress is { Sent: 0, LacksRoom: true });
                     isFull++;
                 }
             }
@@ -233,9 +236,10 @@ public sealed class SnapshotReceiverTests
 
         Assert.Equal(SnapshotAnswer.Refused, refused.Answer);
         Assert.Contains("empty data folder", refused.Reason, StringComparison.Ordinal);
-        Assert.Equal(new SnapshotProgress(9, 0, _manifest.Bytes), _receiver.Progress);
+        Assert.Equal(new SnapshotProgress(9, 0, _manifest.Bytes) { LacksRoom = true }, _receiver.Progress);
         free++;
         Assert.Equal(SnapshotAnswer.GoOn, (await AskAsync(FrameKind.SnapshotBegin, Begin(_manifest))).Answer);
+        Assert.Equal(new SnapshotProgress(9, 0, _manifest.Bytes), _receiver.Progress);
     }
 
     private (StoreFolders, SnapshotReceiver) Start(SimulatedDisk disk, bool has = false, Func<Room>? room = null)
