@@ -32,58 +32,41 @@ internal static class ShareCommand
         {
             var sites = await client.Sites.ListAsync(context.Cancellation);
             var others = context.Parsed.GetRequiredValue(with).SelectMany(static site => site.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)).ToList();
-            if (sites.Name is null || others.Find(site => sites.Items.All(known => known.Name != site)) is { } unknown && unknown.Length > 0)
+            var unknown = others.Find(site => sites.Items.All(known => known.Name != site));
+            if (sites.Name is null || unknown is not null)
             {
                 return context.Fail(
                     ExitCodes.Refused,
                     "no-site",
-                    sites.Name is null ? "this cluster has no name among sites" : $"there is no site '{others.Find(site => sites.Items.All(known => known.Name != site))}'",
+                    sites.Name is null ? "this cluster has no name among sites" : $"there is no site '{unknown}'",
                     "Link the clusters first: raftctl site add us http://us1:8001");
             }
 
             var (table, stated) = (context.Parsed.GetRequiredValue(name), context.Parsed.GetValue(homes) ?? []);
             var rule = context.Parsed.GetValue(conflicts) ?? (stated.Length > 0 ? ConflictRule.Home : null);
             var before = await FindAsync(client, table, context.Cancellation);
-            var dropsRules = before?.Sites is null && rule is not (null or ConflictRule.Merge);
-            if (!dropsRules && !context.Parsed.GetValue(addSums) && before is { Sites: null }
-                && before.Columns?.FirstOrDefault(static column => column.Merge == ColumnMerge.Sum) is { } sum
-                && await HasRowsAsync(client, table, context.Cancellation))
+            var risksRows = before is { Sites: null } && !context.Parsed.GetValue(addSums)
+                && await HasRowsAsync(client, table, context.Cancellation);
+            var sharing = new Sharing(table, before, rule, risksRows);
+            if (RefuseSums(context, sharing) is { } refused)
             {
-                return context.Fail(
-                    ExitCodes.Refused,
-                    "table-conflict",
-                    $"the column {sum.Name} is a sum: if another site has rows of {table} too, their values add up",
-                    "Drop the table at all sites but one, and share it there with --add-sums: the others copy it. "
-                    + "To add the values up, use --add-sums at each site");
+                return refused;
             }
 
             var code = await ChangeAsync(context, client, table, found => found with
             {
                 Sites = [.. (found.Sites ?? [sites.Name]).Union(others)],
                 Conflicts = rule ?? found.Conflicts,
-                Columns = dropsRules && found.Columns is { } columns
+                Columns = sharing.DropsRules && found.Columns is { } columns
                     ? [.. columns.Select(static column => column with { Merge = null })]
                     : found.Columns,
                 Home = stated.Length > 0 || (found.Home is null && rule == ConflictRule.Home)
                     ? HomesOf(stated, sites.Name)
                     : found.Home,
             });
-            if (code == ExitCodes.Ok && before is { Sites: null } && !context.Parsed.GetValue(addSums)
-                && await HasRowsAsync(client, table, context.Cancellation))
+            if (code == ExitCodes.Ok)
             {
-                await terminal.Error.WriteLineAsync(
-                    $"raftctl: the rows of {table} have no times yet. Where another site has other values, the newer "
-                    + $"ones may lose: see 'raftctl conflict list {table}'");
-            }
-
-            if (code == ExitCodes.Ok && dropsRules)
-            {
-                await TellLostRulesAsync(terminal, table, before, "they go only with --conflicts merge");
-            }
-            else if (code == ExitCodes.Ok && rule == ConflictRule.Merge && RulesOf(before).Count == 0)
-            {
-                await terminal.Error.WriteLineAsync(
-                    $"raftctl: no column of {table} is a sum, a set or a map, so the newest value of each column wins");
+                await WarnAsync(terminal, sharing);
             }
 
             return code;
@@ -128,6 +111,39 @@ internal static class ShareCommand
             return ExitCodes.Ok;
         }));
         return command;
+    }
+
+    /// <summary>The exit code when sums might count twice; null when the table may be shared.</summary>
+    private static int? RefuseSums(CommandContext context, Sharing sharing) =>
+        sharing is { RisksRows: true, DropsRules: false }
+        && sharing.Before?.Columns?.FirstOrDefault(static column => column.Merge == ColumnMerge.Sum) is { } sum
+            ? context.Fail(
+                ExitCodes.Refused,
+                "table-conflict",
+                $"the column {sum.Name} is a sum: if another site has rows of {sharing.Table} too, their values add up",
+                "Drop the table at all sites but one, and share it there with --add-sums: the others copy it. "
+                + "To add the values up, use --add-sums at each site")
+            : null;
+
+    private static async Task WarnAsync(Terminal terminal, Sharing sharing)
+    {
+        var (table, before, rule, risksRows) = sharing;
+        if (risksRows)
+        {
+            await terminal.Error.WriteLineAsync(
+                $"raftctl: the rows of {table} have no times yet. Where another site has other values, the newer "
+                + $"ones may lose: see 'raftctl conflict list {table}'");
+        }
+
+        if (sharing.DropsRules)
+        {
+            await TellLostRulesAsync(terminal, table, before, "they go only with --conflicts merge");
+        }
+        else if (rule == ConflictRule.Merge && RulesOf(before).Count == 0)
+        {
+            await terminal.Error.WriteLineAsync(
+                $"raftctl: no column of {table} is a sum, a set or a map, so the newest value of each column wins");
+        }
     }
 
     private static Task<TableDefinition?> FindAsync(
@@ -177,4 +193,15 @@ internal static class ShareCommand
     }
 
     private static Argument<string> Table() => new("table") { Description = "The table's name." };
+
+    /// <summary>What <c>table share</c> has found out before it changes the table.</summary>
+    /// <param name="Table">The table's name.</param>
+    /// <param name="Before">Its definition; null when it is not there.</param>
+    /// <param name="Rule">The rule that the user asks for; null keeps the table's.</param>
+    /// <param name="RisksRows">Whether it has rows that were not shared, and <c>--add-sums</c> is not stated.</param>
+    private sealed record Sharing(string Table, TableDefinition? Before, ConflictRule? Rule, bool RisksRows)
+    {
+        /// <summary>Whether its columns lose their merge rules.</summary>
+        public bool DropsRules => Before?.Sites is null && Rule is not (null or ConflictRule.Merge);
+    }
 }
