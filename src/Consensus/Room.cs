@@ -6,4 +6,11 @@ namespace RaftCluster.Node.Consensus;
 /// <param name="Reserve">How many bytes of it are to stay free.</param>
 /// <param name="Working">How many the store needs beside, to rewrite its files.</param>
 /// <param name="IsLow">Whether there are fewer than both together, or were and have not become enough since.</param>
-public sealed record Room(long Total, long Free, long Reserve, long Working, bool IsLow);
+public sealed record Room(long Total, long Free, long Reserve, long Working, bool IsLow)
+{
+    /// <summary>
+    /// The bytes that removals and incoming snapshots leave free. A node needs them for its own writes, and the files
+    /// of followers differ from the leader's.
+    /// </summary>
+    public long Margin => Math.Min(Reserve / 2, 64 << 20);
+}

@@ -84,21 +84,9 @@ internal sealed class StatusReport(
     }
 
     /// <inheritdoc cref="IProposer.VotersWithoutRoom"/>
-    public IReadOnlyList<MemberStatus> VotersWithoutRoom
-    {
-        get
-        {
-            var (voters, low) = (peers.Voters, 0);
-            foreach (var peer in voters)
-            {
-                low += peer.Room is { IsLow: true } ? 1 : 0;
-            }
-
-            return voters.Length - low > voters.Length / 2
-                ? []
-                : [.. Status.Members.Where(member => member is { Configured.IsVoter: true, Room.IsLow: true })];
-        }
-    }
+    public IReadOnlyList<MemberStatus> VotersWithoutRoom => peers.RoomOfMajority() is { Room.IsLow: true }
+        ? [.. Status.Members.Where(static member => member is { Configured.IsVoter: true, Room.IsLow: true })]
+        : [];
 
     /// <inheritdoc cref="IClusterStatus.Figures"/>
     public ConsensusFigures Figures

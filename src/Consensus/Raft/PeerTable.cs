@@ -67,7 +67,7 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
         {
             // A minority may have less.
             if (voter.Room is { } room
-                && voters.Count(other => other.Room is { } theirs && !HasLess(room, theirs)) > (voters.Length - 1) / 2
+                && CountWithAtMost(room) > (voters.Length - 1) / 2
                 && (found is null || HasLess(room, found.Value.Room)))
             {
                 found = (voter.Member.Id, room);
@@ -75,6 +75,18 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
         }
 
         return found;
+
+        // Each write asks, so this allocates nothing.
+        int CountWithAtMost(PeerRoom room)
+        {
+            var count = 0;
+            foreach (var other in voters)
+            {
+                count += other.Room is { } theirs && !HasLess(room, theirs) ? 1 : 0;
+            }
+
+            return count;
+        }
 
         static bool HasLess(PeerRoom one, PeerRoom other) =>
             one.IsLow == other.IsLow ? one.Free < other.Free : one.IsLow;

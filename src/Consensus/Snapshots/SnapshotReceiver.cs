@@ -24,9 +24,6 @@ internal sealed partial class SnapshotReceiver(
     /// <summary>How the refusal of a snapshot begins that does not fit.</summary>
     public const string LacksRoom = "its disk has no room for the snapshot";
 
-    /// <summary>A transfer leaves so much for the node's own writes, or half of the reserve.</summary>
-    private const long LeftFree = 64 << 20;
-
     private readonly AsyncLock _mutex = new();
     private int _tenths;
     private bool _lacksRoom;
@@ -97,7 +94,7 @@ internal sealed partial class SnapshotReceiver(
     private string? RefuseRoom(long missing)
     {
         var (room, lacked) = (Room?.Invoke(), _lacksRoom);
-        var needed = missing + Math.Min((room?.Reserve ?? 0) / 2, LeftFree);
+        var needed = missing + (room?.Margin ?? 0);
         _lacksRoom = missing > 0 && room?.Free < needed;
         if (!_lacksRoom)
         {

@@ -23,10 +23,7 @@ internal sealed class EntryRoom(
     /// </summary>
     private const long Short = 4 << 10;
 
-    /// <summary>Removals leave so much for followers, whose files differ from the leader's.</summary>
-    private const long ForFollowers = 64 << 20;
-
-    /// <summary>Even short ones leave so much: without it no file can be rewritten, so no room comes back.</summary>
+    /// <summary>Even short writes leave so much: without it no file can be rewritten, so no room comes back.</summary>
     private const long ForRewrites = 16 << 20;
 
     /// <summary>The bytes that one transaction may cost now.</summary>
@@ -117,7 +114,7 @@ internal sealed class EntryRoom(
         /// </summary>
         public long Together => Math.Max((Left - Own.Working - Own.Reserve) / 4, Math.Min(Alone, Harmless));
 
-        private long Left => Math.Max(0, Free - Unwritten - Math.Min(Own.Reserve / 2, ForFollowers));
+        private long Left => Math.Max(0, Free - Unwritten - Own.Margin);
 
         public long MostFor(in TransactionView transaction)
         {

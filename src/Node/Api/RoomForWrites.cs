@@ -6,13 +6,17 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Refuses writes for lack of room on disks. What a write costs is judged at its turn, when its entry is made.
+/// Refuses writes while disks are low. <c>EntryRoom</c> checks the cost of each write when the leader makes its log
+/// entry.
 /// </summary>
 internal static class RoomForWrites
 {
     private const string ToDo =
         "give the disk more room; or delete rows and then drop their history (raftctl compact, POST /v1/compact): "
         + "that still works, and writes go on by themselves once there is room";
+
+    /// <summary>Whether <see cref="Refuse"/> refuses writes that grow.</summary>
+    public static bool IsLow(NodeServices node) => LowDisks(node).Length > 0;
 
     /// <summary>
     /// The refusal of a write that grows while this node's disk is low, or so many voters' disks are that one more could
@@ -23,25 +27,21 @@ internal static class RoomForWrites
     /// <returns>Null when it is taken.</returns>
     public static Problem? Refuse(NodeServices node, ReadOnlySpan<byte> transaction)
     {
-        var room = node.Space?.Look();
-        var own = room is { IsLow: true } low
-            ? new FullDisk(node.Space!.Node, node.Space.Folder, low.Free, NeededBy(low))
-            : null;
-        var others = own is null ? node.Consensus.VotersWithoutRoom : [];
-        if ((own is null && others.Count == 0) || !Growth.IsIn(transaction))
+        var full = LowDisks(node);
+        if (full.Length == 0 || !Growth.IsIn(transaction))
         {
             return null;
         }
 
-        if (own is not null)
+        if (full is [{ Needed: { } needed } own])
         {
             return Full(
                 $"the disk of {own.Node}, which leads, has {ByteSize.Show(own.Free)} left for {own.Folder}, below the "
-                + $"{ByteSize.Show(own.Needed!.Value)} that the reserve (--disk-reserve) and rewriting its files need; nothing was done: {ToDo}",
-                [own]);
+                + $"{ByteSize.Show(needed)} that the reserve (--disk-reserve) and rewriting its files need; "
+                + $"nothing was done: {ToDo}",
+                full);
         }
 
-        FullDisk[] full = [.. others.Select(voter => new FullDisk(voter.Member.Id, null, voter.Room!.Free, null))];
         return Full(
             $"the disks of {string.Join(" and ", full.Select(disk => $"{disk.Node} ({ByteSize.Show(disk.Free)} left)"))} are below their reserves, "
             + $"which leaves no majority of voters with room; nothing was done: {ToDo}",
@@ -74,6 +74,19 @@ internal static class RoomForWrites
                     + "and drop history (raftctl compact, POST /v1/compact) before the next"
                 : $"{left}, which is below its reserve (--disk-reserve); nothing was done: {ToDo}",
             [new FullDisk(full.Node, null, full.Free, null)]);
+    }
+
+    /// <summary>This node's disk if it is low; otherwise those that leave no majority of voters with room.</summary>
+    private static FullDisk[] LowDisks(NodeServices node)
+    {
+        if (node.Space?.Look() is { IsLow: true } low)
+        {
+            return [new FullDisk(node.Space.Node, node.Space.Folder, low.Free, NeededBy(low))];
+        }
+
+        return node.Consensus.VotersWithoutRoom is { Count: > 0 } voters
+            ? [.. voters.Select(static voter => new FullDisk(voter.Member.Id, null, voter.Room!.Free, null))]
+            : [];
     }
 
     /// <summary>A disk stays low a little beyond the threshold.</summary>

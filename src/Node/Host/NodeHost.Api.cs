@@ -133,7 +133,7 @@ internal sealed partial class NodeHost
                 (transaction, weight) => RoomForWrites.RefuseMerge(api, transaction, weight))
             {
                 IsKeptAlive = leases.IsKeptAlive,
-                IsDiskLow = () => api.Space?.Room.IsLow == true || consensus.VotersWithoutRoom.Count > 0,
+                IsDiskLow = () => RoomForWrites.IsLow(api),
             };
             api.Sites = new SiteKeeper(site, options, logging.CreateLogger("RaftCluster.Node.Sites"));
             leases.WaitForSiteId = api.Sites.WaitForNameAsync;

@@ -84,13 +84,14 @@ public ref struct EntryReader
     }
 
     /// <summary>Reads what follows the kind of a <see cref="Command"/>.</summary>
-    internal static TransactionView ReadCommand(scoped ref SpanReader reader, CommandKind kind, TransactionFrame? frame) => kind switch
-    {
-        CommandKind.Put => ReadPut(ref reader, frame),
-        CommandKind.Delete => ReadDelete(ref reader, frame),
-        CommandKind.DeleteRange => ReadDeleteRange(ref reader, frame),
-        _ => Unknown(ref reader),
-    };
+    private static TransactionView ReadCommand(
+        scoped ref SpanReader reader, CommandKind kind, TransactionFrame? frame) => kind switch
+        {
+            CommandKind.Put => ReadPut(ref reader, frame),
+            CommandKind.Delete => ReadDelete(ref reader, frame),
+            CommandKind.DeleteRange => ReadDeleteRange(ref reader, frame),
+            _ => Unknown(ref reader),
+        };
 
     private static TransactionView ReadPut(scoped ref SpanReader reader, TransactionFrame? frame)
     {

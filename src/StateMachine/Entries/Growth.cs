@@ -48,29 +48,21 @@ public static class Growth
             return default;
         }
 
-        var reader = new SpanReader(transaction[EntryCodec.LengthPrefix..], "transaction");
-        var kind = EntryCodec.ReadKind(ref reader);
-        switch (kind)
+        var read = EntryReader.ReadAlone(transaction);
+        if (read.Kind is CommandKind.Put or CommandKind.Delete)
         {
-            case CommandKind.Put when mayHaveLongKeys:
-                return new KeyMemory(0, IfLong(EntryReader.ReadCommand(ref reader, kind, frame: null).Key.Length));
-            case CommandKind.Put or CommandKind.Delete:
-            case not CommandKind.Transaction when store is null:
-                return default;
+            return new KeyMemory(0, read.Kind == CommandKind.Put ? IfLong(read.Key.Length) : 0);
         }
 
         using var rows = store?.Read();
-        if (kind == CommandKind.Clear)
+        if (read.Clearing is { } clearing)
         {
-            var clearing = ClearingCodec.Read(ref reader);
-            return new KeyMemory(rows!.MemoryToRemove(clearing.Table, clearing.Range, together: true, most), 0);
+            return new KeyMemory(rows?.MemoryToRemove(clearing.Table, clearing.Range, together: true, most) ?? 0, 0);
         }
 
-        var read = kind == CommandKind.Transaction
-            ? TransactionCodec.Read(ref reader)
-            : Transaction.Of(EntryReader.ReadCommand(ref reader, kind, frame: null).ToCommand().ToOperation());
+        var whole = read.Transaction ?? Transaction.Of(read.ToCommand().ToOperation());
         return new KeyMemory(
-            rows is null ? 0 : MemoryToRemove(read, rows, leases, most), mayHaveLongKeys ? BytesOfLongKeys(read) : 0);
+            rows is null ? 0 : MemoryToRemove(whole, rows, leases, most), mayHaveLongKeys ? BytesOfLongKeys(whole) : 0);
     }
 
     /// <summary>

@@ -2,6 +2,7 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Writes;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
+using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.StateMachine;
 using static RaftCluster.Tests.StateMachine.Entries;
 
@@ -170,6 +171,23 @@ public sealed class EntryRoomTests : IDisposable
         Assert.Equal(isRefused, answer is Proposal.NoRoom { Node: var node } && tight.Contains(node));
         Assert.Equal((isRefused, isRefused), (alone is null, mixed![0] is Proposal.Overloaded));
         Assert.IsType<Proposal.Done>(mixed[1]);
+    }
+
+    [Theory]
+    [InlineData(3, 1, false)]
+    [InlineData(3, 2, true)]
+    [InlineData(2, 1, true)]
+    public async Task Low_voters_are_named_once_the_others_are_no_majority(int voters, int count, bool areNamed)
+    {
+        string[] low = [];
+        await using var cluster = await TestCluster.StartAsync(
+            voters, options => options with { Room = () => _ample with { IsLow = low.Contains(options.Self.Id) } });
+        var leader = await cluster.LeaderAsync(Cancellation);
+        low = [.. cluster.Running.Except([leader.Status.Self.Id]).Take(count).Order()];
+        await Eventually.HoldsAsync(
+            "the leader has heard", () => leader.Status.Members.Count(one => one.Room is { IsLow: true }) == count);
+
+        Assert.Equal(areNamed ? low : [], leader.VotersWithoutRoom.Select(static one => one.Member.Id).Order());
     }
 
     private static Operation.Append Append(string key, int length) =>
