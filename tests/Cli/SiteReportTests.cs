@@ -49,6 +49,16 @@ public sealed class SiteReportTests
     }
 
     [Fact]
+    public void Nothing_is_green_while_the_other_site_refuses_a_table()
+    {
+        var sites = new SiteList { Items = [new SiteInfo { Name = "us", Refused = ["orders"] }] };
+        Assert.Equal(ExitCodes.ReplicasDiffer, SiteCommand.ExitCodeOf(sites));
+        Assert.StartsWith("us does not share orders", SiteCommand.Lines(sites).Last(), StringComparison.Ordinal);
+        var finding = Assert.Single(SiteChecks.Of(sites));
+        Assert.Equal((Severity.Warning, "us does not share orders"), (finding.Severity, finding.What));
+    }
+
+    [Fact]
     public void Doctor_warns_of_the_link_the_backlog_and_the_clock() => Assert.Equal(
         ["the link to us waits: it refuses", "us has not confirmed the last 40s", "the clock of us is 2s ahead"],
         SiteChecks.Of(_sites).Where(finding => finding.Severity == Severity.Warning).Select(finding => finding.What.Split(',')[0]));

@@ -59,6 +59,13 @@ internal static class SiteChecks
                 + $"again.");
         }
 
+        if (site.Refused.Count > 0)
+        {
+            yield return Warning(
+                $"{site.Name} does not share {string.Join(", ", site.Refused)}",
+                $"Run 'raftctl site list' at {site.Name}, which says why.");
+        }
+
         if (site.BacklogMs > sites.BacklogLimitMs / 2)
         {
             yield return Warning(

@@ -64,6 +64,9 @@ public sealed record SiteInfo
     /// <summary>The tables that are shared with it.</summary>
     public IReadOnlyList<string> Tables { get => field ?? []; init; }
 
+    /// <summary>Those of <see cref="Tables"/> that it has heard of, and does not share.</summary>
+    public IReadOnlyList<string> Refused { get => field ?? []; init; }
+
     /// <summary>The table that is being copied from it; null for none.</summary>
     public string? Copying { get; init; }
 

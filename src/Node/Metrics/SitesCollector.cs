@@ -18,7 +18,7 @@ internal sealed class SitesCollector(Func<SiteKeeper?> sites, IStateMachine stor
         if (sites() is { Leads: true } keeper)
         {
             using var rows = store.Read();
-            foreach (var (site, link, backlog, _) in keeper.Survey(rows))
+            foreach (var (site, link, backlog, _, _) in keeper.Survey(rows))
             {
                 sheet.Set(Series.SiteLag, link.Lag(time).TotalSeconds, site.Name);
                 sheet.Set(Series.SiteBacklog, backlog.Revisions, site.Name);

@@ -1,3 +1,6 @@
+using System.Collections.Immutable;
+using RaftCluster.Node.Tables;
+
 namespace RaftCluster.Node.Sites;
 
 /// <summary>How a link is. Its moments are of the node's steady clock.</summary>
@@ -23,6 +26,9 @@ internal sealed record LinkState(LinkFault? Fault, long Whole)
     /// <summary>The revision of this cluster up to which the site has the changes; null before it answered.</summary>
     public long? Confirmed { get; init; }
 
+    /// <summary>The tables that the site shares with this one, as it said last.</summary>
+    public ImmutableArray<ToldTable> Told { get; init; } = [];
+
     /// <summary>The site's last state of which everything is here, with the tables that are followed; null for none.</summary>
     public PageHead? Settled { get; init; }
 
@@ -34,6 +40,14 @@ internal sealed record LinkState(LinkFault? Fault, long Whole)
 
     /// <summary>What the site's own last comparison found; null for none.</summary>
     public ComparedRows? ComparedThere { get; init; }
+
+    /// <summary>The tables of which the site has heard, and which it does not share. Its rows differ then.</summary>
+    /// <param name="shared">The tables that this site shares with it.</param>
+    public List<string> FindRefused(IEnumerable<Table> shared) =>
+    [
+        .. shared.Where(table => table.Revision <= Confirmed).Select(static table => table.Name)
+            .Except(Told.Select(static told => told.Name)),
+    ];
 
     /// <summary>For how long something of the site may have been missing here.</summary>
     public TimeSpan Lag(TimeProvider time) => Fault is null && Behind == 0 && Copying is null ? TimeSpan.Zero : time.GetElapsedTime(Whole);

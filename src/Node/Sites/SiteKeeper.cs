@@ -11,7 +11,9 @@ namespace RaftCluster.Node.Sites;
 /// <param name="Link">The way from there.</param>
 /// <param name="Backlog">The way to there.</param>
 /// <param name="Tables">The tables that are shared with it.</param>
-internal sealed record SiteStatus(SiteRow Row, LinkState Link, SiteBacklog Backlog, IReadOnlyList<string> Tables);
+/// <param name="Refused">Those of them that it does not share.</param>
+internal sealed record SiteStatus(
+    SiteRow Row, LinkState Link, SiteBacklog Backlog, IReadOnlyList<string> Tables, IReadOnlyList<string> Refused);
 
 /// <summary>Keeps this site's identity and its links, on the node that leads. In a cluster that shares nothing it only looks.</summary>
 internal sealed class SiteKeeper : IAsyncDisposable
@@ -104,7 +106,7 @@ internal sealed class SiteKeeper : IAsyncDisposable
             found.Add(
                 new SiteStatus(
                     asked, state, SiteBacklog.Of(rows, shared, state.Confirmed ?? site.Confirmed, _local.Now),
-                    shared.ConvertAll(static table => table.Name)));
+                    shared.ConvertAll(static table => table.Name), state.FindRefused(shared)));
         }
 
         return found;

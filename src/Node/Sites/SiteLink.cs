@@ -293,7 +293,14 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         var ahead = TimeSpan.FromMicroseconds(head.Clock - local.Now);
         _offsets.Enqueue(ahead);
         _ = _offsets.Count > 4 && _offsets.TryDequeue(out _);
-        State = State with { Heard = local.Time.GetTimestamp(), Version = head.Version, ClockOffset = _offsets.Max(), Confirmed = head.Confirmed };
+        State = State with
+        {
+            Heard = local.Time.GetTimestamp(),
+            Version = head.Version,
+            ClockOffset = _offsets.Max(),
+            Confirmed = head.Confirmed,
+            Told = head.Tables,
+        };
         return ahead <= HeardChanges.MostAhead
             ? page
             : throw new LinkFault(LinkReason.Clock, $"its clock is {(long)ahead.TotalSeconds} s ahead of this site's, so its writes would win for as long: set the clocks");

@@ -26,11 +26,15 @@ public sealed class SuccessorTests
         await LinkAsync(eu, us);
         await us.WaitsAsync("definition", "here is not shared");
         Assert.Equal(("new", "old"), (KeysOf(eu), KeysOf(us)));
+        await UntilAsync(async () => await RefusedAsync() == """["t"]""");
 
         await us.WriteAsync("DELETE", Table);
         await us.SeesAsync("new", "{}");
         await MeetAsync(eu, us);
+        Assert.Equal("[]", await RefusedAsync());
         Assert.Equal(("new", "new"), (KeysOf(eu), KeysOf(us)));
+
+        async Task<string> RefusedAsync() => (await eu.LinkStateAsync()).GetProperty("refused").GetRawText();
     }
 
     [Fact]

@@ -81,7 +81,7 @@ internal static class SiteCommand
             return ExitCodes.Unavailable;
         }
 
-        return sites.Items.Any(static site => site.Comparison?.Differing > 0) ? ExitCodes.ReplicasDiffer : ExitCodes.Ok;
+        return sites.Items.Any(Differs) ? ExitCodes.ReplicasDiffer : ExitCodes.Ok;
     }
 
     /// <summary>Reasons are sentences, so they stand below the columns.</summary>
@@ -96,6 +96,8 @@ internal static class SiteCommand
         ];
     }
 
+    private static bool Differs(SiteInfo site) => site.Comparison?.Differing > 0 || site.Refused.Count > 0;
+
     private static string Summary(SiteList sites) =>
         $"this site: {sites.Name ?? "(no name)"}, open conflicts: {sites.Conflicts}, lost versions: {sites.Lost}";
 
@@ -106,6 +108,8 @@ internal static class SiteCommand
         .. sites.Items.Where(static site => site.Comparison?.Differing > 0)
             .Select(static site =>
                 $"{site.Name} differs in {site.Comparison!.Differing} rows: raftctl site compare {site.Name}"),
+        .. sites.Items.SelectMany(static site => site.Refused.Select(
+            table => $"{site.Name} does not share {table}: 'raftctl site list' at {site.Name} says why")),
         .. sites.Items.SelectMany(static site => SiteCompareCommand.Skipped(site.Comparison ?? new SiteComparison())
             .Select(table => $"the last comparison with {site.Name} left out {table}")),
         .. sites.Unlinked.Select(
@@ -127,7 +131,7 @@ internal static class SiteCommand
     {
         { Waits: not null } => "waits",
         { Copying: { } table } => $"copies {table}",
-        { Comparison.Differing: > 0 } => "differs",
+        _ when Differs(site) => "differs",
         { Behind: > 0 } => "catches up",
         { Comparison: { } now } when now.Round > (now.Here?.Round ?? 0) => "compares",
         _ => "up to date",

@@ -33,9 +33,9 @@ internal static class SiteList
 
     private static SiteBody Show(SiteStatus site, TimeProvider time)
     {
-        var (row, link, backlog, tables) = site;
+        var (row, link, backlog, tables, refused) = site;
         return new(
-            row.Name, [.. row.Urls.Select(static url => Addresses.Show(url))], tables,
+            row.Name, [.. row.Urls.Select(static url => Addresses.Show(url))], tables, refused,
             Id: row.Id == 0 ? null : SiteIds.Text(row.Id),
             Lineage: row.Id == 0 ? null : SiteIds.Text(row.Lineage),
             HeardMsAgo: link.Heard is { } heard ? (long)time.GetElapsedTime(heard).TotalMilliseconds : null,
@@ -75,6 +75,7 @@ internal sealed record SiteBody(
     string Name,
     IReadOnlyList<string> Urls,
     [Described("The tables that are shared with it.")] IReadOnlyList<string> Tables,
+    [Described("Those of them that it has heard of, and does not share.")] IReadOnlyList<string> Refused,
     [Described("The id of that cluster; null until it was heard.")][property: JsonIgnore(Condition = Never)] string? Id,
     [Described("Its first id; null until it was heard.")][property: JsonIgnore(Condition = Never)] string? Lineage,
     [Described("When it was last heard; absent before that.")] long? HeardMsAgo,

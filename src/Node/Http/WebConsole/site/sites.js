@@ -102,14 +102,21 @@ export function mount(root) {
   }
 }
 
+function stateOf(site) {
+  if (site.waits !== null) {
+    return `waits: ${site.waits}`;
+  }
+  if (site.copying !== null) {
+    return `copies ${site.copying}`;
+  }
+  if (site.refused?.length > 0) {
+    return `does not share ${site.refused.join(', ')}`;
+  }
+  return site.comparison?.differing > 0 ? `differs in ${many(site.comparison.differing, 'row')}` : 'linked';
+}
+
 const toldOf = site => [
-  site.waits !== null
-    ? `waits: ${site.waits}`
-    : site.copying !== null
-      ? `copies ${site.copying}`
-      : site.comparison?.differing > 0
-        ? `differs in ${many(site.comparison.differing, 'row')}`
-        : 'linked',
+  stateOf(site),
   site.lagMs > 0 ? age(site.lagMs) : 'none',
   site.backlog > 0 ? `${many(site.backlog, 'revision')}, ${age(site.backlogMs)} old` : 'none',
   site.clockOffsetMs === undefined ? '–' : `${site.clockOffsetMs < 0 ? '−' : '+'}${age(Math.abs(site.clockOffsetMs))}`,
