@@ -117,8 +117,9 @@ internal static class RowExpiry
         var (versions, expiries) = (before.Versions, before.Expiries);
         if (table.Columns is not null)
         {
-            versions = MergedWrites.Write(
-                rows, shared, table, versions, NextStamp(rows, shared, versions), value: null);
+            // A stamp claims all earlier writes of its site. The clock's would claim those that a set-back site has lost.
+            var stamp = Stamp.At(SharedRows.LatestIn(versions.Seen) + 1, shared.Origin);
+            versions = MergedWrites.Write(rows, shared, table, versions, stamp, value: null);
         }
         else
         {

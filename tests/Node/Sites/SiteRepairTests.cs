@@ -44,16 +44,20 @@ public sealed class SiteRepairTests
         Assert.Equal(OwnOf(us).Lineage, OwnOf(older).Lineage);
     }
 
-    [Fact]
-    public async Task Expiry_at_a_restored_site_spares_a_write_that_its_backup_lacks()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Expiry_at_a_restored_or_set_back_site_spares_a_write_that_it_lost(bool isRestored)
     {
         await using var eu = await StartAsync("eu");
         List<Operation> backup;
+        OwnSite own;
         await using (var us = await StartAsync("us"))
         {
             await ShareAsync("""{"sites":["eu","us"],"conflicts":"merge"}""", eu, us);
             await CutAsync(eu, us);
-            backup = [.. Replayable(us), (OwnOf(us) with { Cluster = 1 }).ToPut()];
+            own = OwnOf(us);
+            backup = Replayable(us);
             await LinkAsync(eu, us);
             await us.SetAsync("k", """{"n":2}""");
             await eu.SeesAsync("k", """{"n":2}""");
@@ -67,6 +71,7 @@ public sealed class SiteRepairTests
             prepare: site =>
             {
                 site.Consensus.EntryTime = static () => 1_000_000;
+                backup.Add((isRestored ? own with { Cluster = 1 } : own).ToPut());
                 site.Consensus.Apply(EntryCodec.EncodeTransaction(Transaction.Of([.. backup])));
                 site.Consensus.Apply(EntryCodec.EncodeTransaction(Transaction.Of(due)));
                 Assert.Single(site.RowsOf());
