@@ -55,7 +55,7 @@ public sealed class SiteReportTests
         Assert.Equal(ExitCodes.ReplicasDiffer, SiteCommand.ExitCodeOf(sites));
         Assert.StartsWith("us does not share orders", SiteCommand.Lines(sites).Last(), StringComparison.Ordinal);
         var finding = Assert.Single(SiteChecks.Of(sites));
-        Assert.Equal((Severity.Warning, "us does not share orders"), (finding.Severity, finding.What));
+        Assert.Equal((Severity.Warning, "us does not share orders with this site"), (finding.Severity, finding.What));
     }
 
     [Fact]

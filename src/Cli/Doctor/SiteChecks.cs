@@ -38,6 +38,11 @@ internal static class SiteChecks
         return findings;
     }
 
+    /// <summary>What to do when a site does not share a table with this one.</summary>
+    internal static string RemedyForRefusal(SiteInfo site) =>
+        $"Run 'raftctl site list' at {site.Name}. If that gives no reason, this site is not among the table's sites "
+        + "there: add it with 'raftctl table share' at the first of them.";
+
     private static IEnumerable<Finding> Of(SiteInfo site, SiteList sites)
     {
         if (site.Waits is { } why)
@@ -62,8 +67,7 @@ internal static class SiteChecks
         if (site.Refused.Count > 0)
         {
             yield return Warning(
-                $"{site.Name} does not share {string.Join(", ", site.Refused)}",
-                $"Run 'raftctl site list' at {site.Name}, which says why.");
+                $"{site.Name} does not share {string.Join(", ", site.Refused)} with this site", RemedyForRefusal(site));
         }
 
         if (site.BacklogMs > sites.BacklogLimitMs / 2)

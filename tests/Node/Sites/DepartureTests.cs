@@ -1,5 +1,4 @@
 using RaftCluster.Node.Sites;
-using RaftCluster.Tests.Node.Http;
 using static RaftCluster.Tests.Node.Sites.TestSites;
 
 namespace RaftCluster.Tests.Node.Sites;
