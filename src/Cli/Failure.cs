@@ -15,7 +15,8 @@ internal sealed record Failure(int ExitCode, string Code, string Message, string
             ExitCodes.Interrupted, "interrupted", "interrupted", "A write that was under way may have been applied.", Outcome.Unknown),
         OutcomeUnknownException unknown => new(
             ExitCodes.OutcomeUnknown, unknown.Code ?? "outcome-unknown", unknown.Message,
-            "Read the row before writing again, or write with --if-match or --if-none-match.", Outcome.Unknown),
+            "Read the row before writing again. In a table with a leader, --if-match or --if-none-match does that.",
+            Outcome.Unknown),
         LockHeldException held => new(ExitCodes.NotAcquired, "held", FirstLine(held.Message), "'--wait 1m' waits for it."),
         FencedException fenced => new(
             ExitCodes.PreconditionFailed, fenced.Code ?? "fenced", fenced.Message,

@@ -43,12 +43,6 @@ internal sealed class HeardTables(LocalSite local)
                     continue;
                 }
 
-                if (FindOtherTable(told, theirs, known, copy, own, head) is { } other)
-                {
-                    problem ??= new LinkFault(LinkReason.Definition, other);
-                    continue;
-                }
-
                 // Each page has all tables, and most of them are as they were.
                 if (!IsAgreed(known, theirs) && Decide(told.Name, known, theirs, own, head) is { } taken)
                 {
@@ -68,12 +62,6 @@ internal sealed class HeardTables(LocalSite local)
 
         return (tables, problem ?? Departures.FindSilence(site, head) ?? FindTimeAhead(tables));
     }
-
-    /// <summary>The base origin of a table's sharing at the other site.</summary>
-    public ulong BaseOf(ToldTable told) =>
-        _read.TryGetValue(told.Name, out var read) && read.Text == told.Definition
-            ? read.Definition.Sharing.Base
-            : StoredDefinition.Read(Encoding.UTF8.GetBytes(told.Definition)).Sharing.Base;
 
     /// <summary>Follows which sites write the rows. All that the other site had written when it defined them must be here.</summary>
     public async Task TakeHomesAsync(LinkedTable table, string own, string teller, CancellationToken stop)
@@ -104,27 +92,6 @@ internal sealed class HeardTables(LocalSite local)
                 $"it takes no writes of this site, whose history is {ahead} s ahead of its clock: wait for as long, "
                 + "or follow 'A clock was far ahead' in docs/sites.md")
             : null;
-
-    /// <summary>Says why the other site's table is not the one here; null when the two may merge.</summary>
-    private string? FindOtherTable(
-        ToldTable told, TableDefinition theirs, Table? known, CopiedTable? copy, OwnSite own, PageHead head)
-    {
-        var here = known?.Definition.Sharing.Base ?? 0;
-        if (head.Without is null || (copy?.There == theirs.Sharing.Base && copy.Here == here))
-        {
-            return null;
-        }
-
-        if (known is not null && copy?.IsSilentOn(known) == true && copy.There != theirs.Sharing.Base)
-        {
-            return ShareAdvice.OfSuccessor(told.Name, head.Site.Name);
-        }
-
-        using var rows = local.Store.Read();
-        var hasEnded = EndedSharings.Has(rows, told.Name, theirs.Sharing.Base)
-            || SiteIds.Split(told.Peers).Append(told.Follows).Any(peer => peer != here && SiteIds.IsOf(peer, own.Name));
-        return hasEnded ? ShareAdvice.OfEnded(told.Name, head.Site.Name) : null;
-    }
 
     private bool IsAgreed(Table? known, TableDefinition theirs) =>
         known is not null && _agreed.TryGetValue(known.Name, out var agreed) && agreed.Revision == known.Revision

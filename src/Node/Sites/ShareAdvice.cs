@@ -12,17 +12,6 @@ internal static class ShareAdvice
         $"it shares {table}, and the table {table} here is not shared: {Remedy(table, theirs, teller)} here to merge "
         + $"the two, or drop one of them";
 
-    /// <summary>The other site goes on with a sharing that has ended.</summary>
-    public static string OfEnded(string table, string teller) =>
-        $"its table {table} belongs to a sharing that has ended, so its rows stay there. If {teller} does not end it "
-        + $"by itself, run 'raftctl table unshare {table}' there";
-
-    /// <summary>The other site has left the table, and shares another one of that name.</summary>
-    public static string OfSuccessor(string table, string teller) =>
-        $"it has left the table {table}, and shares another one of that name. This site waits for the table's other "
-        + $"sites. If they are lost, run 'raftctl table unshare {table}', or define the table without {teller} by PUT "
-        + $"/v1/tables/{table}?force=true";
-
     /// <summary>Both tables are shared, and their definitions differ.</summary>
     public static string OfDifferent(string table, TableDefinition mine, TableDefinition theirs, string teller) =>
         mine.Conflicts == theirs.Conflicts

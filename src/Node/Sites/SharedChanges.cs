@@ -51,9 +51,15 @@ internal sealed class SharedChanges
         _tables = shared[true].ToDictionary(static table => table.Name, StringComparer.Ordinal);
         // Positions in the history before a restore confirm nothing of the restored one.
         site = site.Id == asker ? site : site with { Position = 0, Copied = [], Mark = null };
-        _head = new PageHead(
-            own, Product.Version, Now(clock), rows.Position.Time, rows.Position.Revision, site.Position,
-            [.. TellTables(site)])
+        var copies = site.Copied.ToDictionary(static copy => (copy.Table, copy.Here), static copy => copy.There);
+        _head = new PageHead(own, Product.Version, Now(clock), rows.Position.Time, rows.Position.Revision, site.Position,
+        [
+            .. _tables.Values.Select(table => new ToldTable(
+                table.Name,
+                ToldTable.TextOf(table.Definition),
+                table.Revision,
+                copies.GetValueOrDefault((table.Name, table.Definition.Sharing.Base)))),
+        ])
         {
             Mark = site.Mark?.Revision == site.Position ? site.Mark : null,
             Round = site.Round,
@@ -196,30 +202,6 @@ internal sealed class SharedChanges
         }
 
         return PageOf(head);
-    }
-
-    private IEnumerable<ToldTable> TellTables(SiteRow site)
-    {
-        var copies = site.Copied.ToDictionary(static copy => (copy.Table, copy.Here), static copy => copy.There);
-        ILookup<string, CopiedTable>? ofAllSites = null;
-        foreach (var (name, table) in _tables)
-        {
-            var follows = copies.GetValueOrDefault((name, table.Definition.Sharing.Base));
-            var told = new ToldTable(name, ToldTable.TextOf(table.Definition), table.Revision, follows);
-            if (follows == 0)
-            {
-                ofAllSites ??= SiteRow.ReadAll(_rows).Others.Where(other => other.Name != site.Name).Append(site)
-                    .SelectMany(static other => other.Copied).ToLookup(static copy => copy.Table);
-                var peers = ofAllSites[name].Where(copy => copy.IsOf(table)).Select(static copy => copy.There);
-                told = told with
-                {
-                    Peers = SiteIds.Join(peers),
-                    Ended = SiteIds.Join(EndedSharings.Of(_rows, name, site.Name)),
-                };
-            }
-
-            yield return told;
-        }
     }
 
     private void Copy(Table table, Stage stage, Row row, long revision)

@@ -17,13 +17,6 @@ internal static class SiteIds
 
     public static string Text(ulong id) => id.ToString("x16", CultureInfo.InvariantCulture);
 
-    /// <summary>Writes ids with spaces between them; null for none.</summary>
-    public static string? Join(IEnumerable<ulong> ids) =>
-        string.Join(' ', ids.Select(Text)) is { Length: > 0 } text ? text : null;
-
-    /// <summary>Reads what <see cref="Join"/> wrote.</summary>
-    public static IEnumerable<ulong> Split(string? text) => text?.Split(' ').Select(Read).OfType<ulong>() ?? [];
-
     /// <summary>Reads 16 hexadecimal digits; null for any other text.</summary>
     public static ulong? Read(string? text) =>
         text is { Length: 16 } && ulong.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id) ? id : null;

@@ -130,15 +130,6 @@ internal sealed record ToldTable(string Name, string Definition, long Revision, 
 {
     private static readonly ConditionalWeakTable<TableDefinition, string> _texts = [];
 
-    /// <summary>
-    /// While it does not follow the asking site's table: the base origins of those that it has merged with, as
-    /// <see cref="SiteIds.Join"/> writes them.
-    /// </summary>
-    public string? Peers { get; init; }
-
-    /// <summary>Likewise the asking site's <see cref="EndedSharings"/> of that name.</summary>
-    public string? Ended { get; init; }
-
     /// <summary>A definition as other sites read it. Each page asks for all, so each is written once.</summary>
     public static string TextOf(TableDefinition definition) => _texts.GetValue(definition, static told =>
         Encoding.UTF8.GetString(DefinitionWriter.Stored(told with { Sharing = told.Sharing with { IsHeld = false } })));

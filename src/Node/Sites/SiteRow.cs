@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
-using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Sites;
@@ -122,14 +121,7 @@ internal sealed record SiteRow(
 /// otherwise 0.</param>
 internal sealed record CopiedTable(
     string Table, ulong Here, ulong There,
-    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] ulong Silent = 0)
-{
-    /// <summary>Whether it belongs to a table's present sharing.</summary>
-    public bool IsOf(Table table) => Here == table.Definition.Sharing.Base || IsSilentOn(table);
-
-    /// <summary>Whether the site has stopped to tell of a table's present sharing without a reason.</summary>
-    public bool IsSilentOn(Table table) => Silent != 0 && Silent == table.Definition.Sharing.Base;
-}
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] ulong Silent = 0);
 
 /// <summary>This cluster as the other sites know it.</summary>
 /// <param name="Name">Its name.</param>

@@ -175,6 +175,27 @@ public sealed class CrossingTests
     }
 
     [Fact]
+    public async Task Imported_row_that_was_to_stay_gets_no_default_ttl()
+    {
+        await using var node = await WithRowAsync(NoLeader);
+        var list = new Prompt { Endpoints = node.Self.Url.ToString() };
+        Assert.Equal(ExitCodes.Ok, await list.RunAsync("row", "list", "t", "--json"));
+        await node.WriteAsync("PUT", "/v1/tables/brief", """{"leaderless":{"ttl":"1h"}}""");
+        var import = new Prompt
+        {
+            Endpoints = list.Endpoints,
+            Input = list.Out + """{"key":"own","value":{}} {"key":"leased","value":{},"lease":7}""",
+        };
+
+        Assert.Equal(ExitCodes.Ok, await import.RunAsync("import", "-", "--table", "brief", "--with-leased"));
+
+        var rows = (await node.GetAsync("/v1/tables/brief/rows")).Json.GetProperty("items").EnumerateArray();
+        Assert.Equal(
+            [("a", false), ("leased", false), ("own", true)],
+            rows.Select(static row => (row.GetProperty("key").GetString(), row.TryGetProperty("ttlMs", out _))));
+    }
+
+    [Fact]
     public async Task Imported_rows_and_a_range_delete_reach_the_other_site()
     {
         await using var eu = await StartAsync("eu");

@@ -98,7 +98,11 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
             return Keyless(record);
         }
 
-        var read = new ImportedRow(record.Line, key, default) { IsLeased = row.TryGetProperty("lease", out var lease) && lease.ValueKind == JsonValueKind.Number };
+        var read = new ImportedRow(record.Line, key, default)
+        {
+            IsLeased = row.TryGetProperty("lease", out var lease) && lease.ValueKind == JsonValueKind.Number,
+            IsListed = row.TryGetProperty("revision", out _),
+        };
         if (row.TryGetProperty("ttlMs", out var ttl) && ttl.ValueKind != JsonValueKind.Null)
         {
             if (ttl.ValueKind != JsonValueKind.Number || !ttl.TryGetDouble(out var left) || left is < 0 or > 1e14)

@@ -50,6 +50,10 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     // The later of two rows with one key counts: it waits until the earlier one is written.
     private readonly ConcurrentDictionary<string, Task> _underWay = new(StringComparer.Ordinal);
 
+    private readonly Lazy<Task<bool>> _hasDefaultTtl = new(async () =>
+        (await client.Tables.GetAsync(plan.Table!, cancellation: context.Cancellation))?.Leaderless?.TimeToLive
+        is not null);
+
     private long _tried;
     private long _written;
     private long _kept;
@@ -161,15 +165,21 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     private async Task TryAsync(Writing write)
     {
         var row = write.Row;
-        var options = _options with { ContentType = row.ContentType, TimeToLive = plan.TimeToLiveOf(row) };
+        var left = plan.TimeToLiveOf(row);
         try
         {
+            var mustStay = left is null && (row.IsListed || row.IsLeased) && plan.HasColumns
+                && await _hasDefaultTtl.Value;
+            var options = _options with
+            {
+                ContentType = row.ContentType,
+                TimeToLive = mustStay ? Timeout.InfiniteTimeSpan : left,
+            };
             var result = plan.HasColumns
                 ? await client.Table(plan.Table!).PutAsync(write.Key, row.Value, options, context.Cancellation)
                 : await client.PutAsync(write.Key, row.Value, options, context.Cancellation);
             _ = result is PutResult.Refused ? Interlocked.Increment(ref _kept) : Interlocked.Increment(ref _written);
-            _ = Interlocked.Add(
-                ref _expiring, result is not PutResult.Refused && options.TimeToLive is not null ? 1 : 0);
+            _ = Interlocked.Add(ref _expiring, result is not PutResult.Refused && left is not null ? 1 : 0);
         }
         catch (Exception refused) when (IsOwnFault(refused))
         {

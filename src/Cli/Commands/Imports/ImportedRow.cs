@@ -15,6 +15,9 @@ internal sealed record ImportedRow(long Line, string Key, ReadOnlyMemory<byte> V
     /// <summary>How long it had left when it was listed; null when the file does not say.</summary>
     internal TimeSpan? TimeLeft { get; init; }
 
+    /// <summary>Whether a listing printed it. Without <see cref="TimeLeft"/> it was to stay then.</summary>
+    internal bool IsListed { get; init; }
+
     /// <summary>Whether it is of a table, and no row of kv.</summary>
     internal bool IsObject { get; init; }
 
