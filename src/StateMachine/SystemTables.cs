@@ -33,8 +33,8 @@ public static class SystemTables
     /// <summary>The clusters that tables are shared with, by name, and how far each has been heard.</summary>
     public const string Sites = "$sites";
 
-    /// <summary>The sharings of tables that other sites have ended.</summary>
-    public const string Ended = "$ended";
+    /// <summary>Which tables of other sites are the same as a shared one here, by its name.</summary>
+    public const string Lineages = "$lineages";
 
     /// <summary>What is kept beside the rows of shared tables: when each was written and where, and versions that stand side by side.</summary>
     public const string Versions = "$versions";

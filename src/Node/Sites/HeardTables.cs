@@ -18,6 +18,7 @@ internal sealed record LinkedTable(Table Here, TableDefinition There, ToldTable 
 /// <param name="local">This cluster.</param>
 internal sealed class HeardTables(LocalSite local)
 {
+    private readonly HeardLineages _lineages = new(local);
     private readonly Dictionary<string, (long Revision, TableDefinition Theirs)> _agreed = new(StringComparer.Ordinal);
     private readonly Dictionary<string, (string Text, TableDefinition Definition)> _read = new(StringComparer.Ordinal);
 
@@ -43,6 +44,14 @@ internal sealed class HeardTables(LocalSite local)
                     continue;
                 }
 
+                var sharing = known?.Definition.Sharing ?? default;
+                var isFollowed = copy?.Here == sharing.Base && copy.There == theirs.Sharing.Base;
+                if (!isFollowed && _lineages.Refuse(told, theirs.Sharing, sharing, copy, site.Name) is { } apart)
+                {
+                    problem ??= new LinkFault(LinkReason.Definition, apart);
+                    continue;
+                }
+
                 // Each page has all tables, and most of them are as they were.
                 if (!IsAgreed(known, theirs) && Decide(told.Name, known, theirs, own, head) is { } taken)
                 {
@@ -51,7 +60,13 @@ internal sealed class HeardTables(LocalSite local)
 
                 if (known?.Definition.Sites.Contains(site.Name) == true)
                 {
-                    tables.Add(new LinkedTable(known, theirs, told));
+                    var linked = new LinkedTable(known, theirs, told);
+                    if (own.Rules is not null)
+                    {
+                        linked = await _lineages.NoteAsync(linked, isFollowed, own.Name, site.Name, stop);
+                    }
+
+                    tables.Add(linked);
                 }
             }
             catch (LinkFault fault) when (fault.Reason is LinkReason.Definition or LinkReason.Version && (copy is null || copy.Here != known?.Definition.Sharing.Base))

@@ -10,7 +10,23 @@ internal static class ShareAdvice
     /// <summary>The table here is not shared.</summary>
     public static string OfUnshared(string table, TableDefinition theirs, string teller) =>
         $"it shares {table}, and the table {table} here is not shared: {Remedy(table, theirs, teller)} here to merge "
-        + $"the two, or drop one of them";
+        + $"the two{(HasSums(theirs) ? ", whose sums then add up" : "")}, or drop one of them";
+
+    /// <summary>The other site goes on with a table that this one has left.</summary>
+    public static string OfLeftHere(string table, string teller) =>
+        $"its {table} is a table that this site has stopped sharing, so its rows stay there. "
+        + $"{RemedyForOld(table, $"at {teller}")} If other sites go on with it, its owner can take this site out and "
+        + "add it again";
+
+    /// <summary>The other site has left the table here, and shares another one of that name.</summary>
+    public static string OfLeftThere(string table, string teller) =>
+        $"it has stopped sharing the table {table} here, and its {table} is a later one. {RemedyForOld(table, "here")} "
+        + $"If other sites go on with it, its owner can take {teller} out and add it again";
+
+    /// <summary>Each of the two tables has been shared with others, and nothing connects them.</summary>
+    public static string OfNamesake(string table) =>
+        $"its {table} and the {table} here are two tables, and each has been shared with other sites. "
+        + RemedyForOld(table, "at each site of the old one");
 
     /// <summary>Both tables are shared, and their definitions differ.</summary>
     public static string OfDifferent(string table, TableDefinition mine, TableDefinition theirs, string teller) =>
@@ -19,6 +35,12 @@ internal static class ShareAdvice
             + $"make them the same with PUT /v1/tables/{table}?force=true, or unshare it at one site"
         : $"it shares {table} with the rule {theirs.Conflicts.Name()}, and this site with {mine.Conflicts.Name()}: "
             + $"to follow it, run 'raftctl table unshare {table}', and then {Remedy(table, theirs, teller)}";
+
+    private static bool HasSums(TableDefinition table) =>
+        MergeDefinition.RulesOf(table).Values.Contains(ColumnRule.Sum);
+
+    private static string RemedyForOld(string table, string where) =>
+        $"Run 'raftctl table unshare {table}' {where}. Then drop it, or share it again to merge its rows.";
 
     private static string Remedy(string table, TableDefinition theirs, string teller)
     {

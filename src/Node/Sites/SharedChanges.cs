@@ -58,7 +58,10 @@ internal sealed class SharedChanges
                 table.Name,
                 ToldTable.TextOf(table.Definition),
                 table.Revision,
-                copies.GetValueOrDefault((table.Name, table.Definition.Sharing.Base)))),
+                copies.GetValueOrDefault((table.Name, table.Definition.Sharing.Base)))
+            {
+                Lineage = TableLineage.Read(rows, table.Name).Text,
+            }),
         ])
         {
             Mark = site.Mark?.Revision == site.Position ? site.Mark : null,

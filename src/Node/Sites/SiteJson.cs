@@ -14,6 +14,7 @@ namespace RaftCluster.Node.Sites;
 [JsonSerializable(typeof(PageHead))]
 [JsonSerializable(typeof(SiteRow))]
 [JsonSerializable(typeof(OwnSite))]
+[JsonSerializable(typeof(TableLineage))]
 [JsonSerializable(typeof(ImmutableArray<CopiedTable>), TypeInfoPropertyName = "CopiedTables")]
 internal sealed partial class SiteJson : JsonSerializerContext
 {

@@ -84,9 +84,8 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             return;
         }
 
-        var departures = new Departures(local, _tables.BaseOf);
-        await departures.EndAgainAsync(head, table => LogEndedAgain(log, table, name), stop);
-        if (!HistoryMark.Differ(_cursor.Mark, head.Before) && await departures.FollowAsync(own, site, head, stop))
+        if (!HistoryMark.Differ(_cursor.Mark, head.Before)
+            && await new Departures(local).FollowAsync(own, site, head, stop))
         {
             return;
         }
@@ -167,8 +166,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
                 Lineage = head.Site.Lineage,
                 Position = head.Revision,
                 Mark = null,
-                // What the site has left is not to be compared.
-                Copied = [.. site.Copied.Where(copy => copy.Silent != 0 && head.Site.Id == site.Id)],
+                Copied = [],
                 Confirmed = head.Confirmed
             }, default, [], stop);
     }
@@ -342,10 +340,4 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         "the folders of this site were set back, as the site {Site} shows: it has a new id, and all shared tables are "
         + "compared")]
     private static partial void LogSetBack(ILogger log, string site);
-
-    [LoggerMessage(
-        2323, LogLevel.Warning,
-        "this site had stopped sharing {Table} before it was restored or set back, as the site {Site} shows: the table "
-        + "keeps its old rows, and is not shared")]
-    private static partial void LogEndedAgain(ILogger log, string table, string site);
 }

@@ -130,6 +130,9 @@ internal sealed record ToldTable(string Name, string Definition, long Revision, 
 {
     private static readonly ConditionalWeakTable<TableDefinition, string> _texts = [];
 
+    /// <summary>The text of its <see cref="TableLineage"/>; null when it has none.</summary>
+    public string? Lineage { get; init; }
+
     /// <summary>A definition as other sites read it. Each page asks for all, so each is written once.</summary>
     public static string TextOf(TableDefinition definition) => _texts.GetValue(definition, static told =>
         Encoding.UTF8.GetString(DefinitionWriter.Stored(told with { Sharing = told.Sharing with { IsHeld = false } })));

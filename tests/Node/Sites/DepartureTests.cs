@@ -123,7 +123,7 @@ public sealed class DepartureTests
             var site = SiteRow.Read(before, name)!;
             var head = new PageHead(new OwnSite(name, site.Id), "0.2.0", 0, 0, site.Position, 0, []);
             Assert.True(
-                await new Departures(local, new HeardTables(local).BaseOf).FollowAsync(
+                await new Departures(local).FollowAsync(
                     OwnSite.Read(before)!, site, head, TestContext.Current.CancellationToken));
             using var after = us.Store.Read();
             return Departures.FindSilence(SiteRow.Read(after, name)!, head);

@@ -24,10 +24,10 @@ public sealed class SuccessorTests
 
         await using var us = await SetBackAsync(backup);
         await LinkAsync(eu, us);
-        await us.WaitsAsync("definition", "here is not shared");
-        Assert.Equal(("new", "old"), (KeysOf(eu), KeysOf(us)));
-        await UntilAsync(async () => await RefusedAsync() == """["t"]""");
+        await StayApartAsync(eu, us);
 
+        await us.WriteAsync("PUT", Table, Unshared);
+        await UntilAsync(async () => await RefusedAsync() == """["t"]""");
         await us.WriteAsync("DELETE", Table);
         await us.SeesAsync("new", "{}");
         await MeetAsync(eu, us);
@@ -45,7 +45,7 @@ public sealed class SuccessorTests
 
         await using var us = await SetBackAsync(backup);
         await eu.WriteAsync("PUT", "/v1/sites/us", UrlsOf(us));
-        await eu.WaitsAsync("definition", "a sharing that has ended");
+        await eu.WaitsAsync("definition", "this site has stopped sharing");
         await LinkAsync(eu, us);
         await HasSitesAsync(us, "");
         Assert.Equal(404, (await eu.GetAsync(Table)).Status);
@@ -64,12 +64,10 @@ public sealed class SuccessorTests
         await DropAsync(eu);
         await MakeAnewAsync(eu, Two);
 
-        await eu.WriteAsync("PUT", "/v1/sites/us", UrlsOf(us));
-        await eu.WaitsAsync("definition", "a sharing that has ended");
         await LinkAsync(eu, us);
-        await us.WaitsAsync("definition", "here is not shared");
-        Assert.Equal(("new", "old"), (KeysOf(eu), KeysOf(us)));
+        await StayApartAsync(eu, us);
 
+        await us.WriteAsync("PUT", Table, Unshared);
         await us.WriteAsync("PUT", Table, Two);
         await eu.SeesAsync("old", "{}");
         await us.SeesAsync("new", "{}");
@@ -92,9 +90,43 @@ public sealed class SuccessorTests
         await ap.SeesAsync("new", "{}");
 
         await LinkAsync(eu, us, ap);
-        await HasSitesAsync(us, "");
-        await MeetAsync(eu, ap);
-        Assert.Equal(("new", "old", "new"), (KeysOf(eu), KeysOf(us), KeysOf(ap)));
+        await StayApartAsync(eu, us);
+        await StayApartAsync(ap, us);
+
+        await DropAsync(us);
+        await us.SeesAsync("new", "{}");
+        await MeetAsync(eu, us);
+        Assert.Equal(("new", "new"), (KeysOf(eu), KeysOf(us)));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Empty_site_in_place_of_a_lost_one_joins_one_table_alone(bool meetsOldFirst)
+    {
+        await using var us = await StartAsync("us");
+        await using var ap = await StartAsync("ap");
+        await using (var lost = await StartAsync("eu"))
+        {
+            await ShareOldAsync(Three, lost, us, ap);
+            await PartAsync(lost, ap);
+            await PartAsync(us, ap);
+            await DropAsync(lost, us);
+            await MakeAnewAsync(us, Three);
+            await MeetAsync(us, lost);
+        }
+
+        await using var eu = await StartAsync("eu");
+        await us.WriteAsync("DELETE", "/v1/sites/eu");
+        await ap.WriteAsync("DELETE", "/v1/sites/eu");
+        var (first, second, key) = meetsOldFirst ? (ap, us, "old") : (us, ap, "new");
+        await LinkAsync(eu, first);
+        await eu.SeesAsync(key, "{}");
+
+        await LinkAsync(eu, second);
+        await SaysAsync(eu, second, "raftctl table unshare t");
+        await SaysAsync(second, eu, "raftctl table unshare t");
+        Assert.Equal((key, "new", "old"), (KeysOf(eu), KeysOf(us), KeysOf(ap)));
     }
 
     [Fact]
@@ -117,6 +149,30 @@ public sealed class SuccessorTests
         Assert.Equal("eu us ap", await SitesAsync(us));
     }
 
+    [Fact]
+    public async Task Site_that_hears_a_departure_after_the_return_takes_that_site_back()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var ap = await StartAsync("ap");
+        await ShareOldAsync(Three, eu, us, ap);
+        await PartAsync(eu, us);
+        await PartAsync(ap, us);
+        await ap.WriteAsync("PUT", Table, Unshared);
+        await HasSitesAsync(eu, "eu us");
+        await UntilAsync(() => Task.FromResult(CopiesOf(ap, "eu") == 0 && CopiesOf(eu, "ap") == 0));
+        await eu.WriteAsync("PUT", Table, Three);
+        await LinkAsync(eu, us);
+        await MeetAsync(eu, us);
+        await LinkAsync(ap, us);
+        await HasSitesAsync(us, "eu us");
+
+        await ap.WriteAsync("DELETE", Table);
+        await HasSitesAsync(us, "eu us ap");
+        await PartAsync(eu, us);
+        await MeetAsync(ap, us);
+    }
+
     /// <returns>What us had while both shared the old table.</returns>
     private static async Task<List<Operation>> BackUpAndDropAsync(
         TestNode eu, bool isRestored, bool hadCopied, bool andMakeAnew)
@@ -133,6 +189,7 @@ public sealed class SuccessorTests
         if (!hadCopied)
         {
             using var rows = us.Store.Read();
+            backup.RemoveAll(static row => row is Operation.Put { Table: SystemTables.Lineages });
             backup.Add((SiteRow.Read(rows, "eu")! with { Copied = [] }).ToPut());
         }
 
@@ -148,6 +205,16 @@ public sealed class SuccessorTests
         await PartAsync(eu, us);
         return backup;
     }
+
+    private static async Task StayApartAsync(TestNode withNew, TestNode withOld)
+    {
+        await SaysAsync(withNew, withOld, "this site has stopped sharing");
+        await SaysAsync(withOld, withNew, "its t is a later one");
+        Assert.Equal(("new", "old"), (KeysOf(withNew), KeysOf(withOld)));
+    }
+
+    private static Task SaysAsync(TestNode site, TestNode other, string words) =>
+        UntilAsync(async () => (await site.WhyItWaitsAsync(other))?.Contains(words, StringComparison.Ordinal) == true);
 
     private static async Task ShareOldAsync(string definition, params TestNode[] sites)
     {

@@ -47,13 +47,14 @@ internal static class TestSites
     public static async Task PartAsync(TestNode one, TestNode other)
     {
         await CutAsync(one, other);
-        await UntilAsync(async () => await IsCutOffAsync(one, other) && await IsCutOffAsync(other, one));
-
-        static async Task<bool> IsCutOffAsync(TestNode site, TestNode from) =>
-            (await site.GetAsync("/v1/sites")).Json.GetProperty("items").EnumerateArray().Any(link =>
-                link.GetProperty("name").GetString() == OwnOf(from).Name
-                && link.TryGetProperty("waits", out var why) && why.GetString() is not null);
+        await UntilAsync(async () =>
+            await one.WhyItWaitsAsync(other) is not null && await other.WhyItWaitsAsync(one) is not null);
     }
+
+    /// <summary>Why a site's link to another one waits; null when it does not.</summary>
+    public static async Task<string?> WhyItWaitsAsync(this TestNode site, TestNode other) =>
+        (await site.GetAsync("/v1/sites")).Json.GetProperty("items").EnumerateArray()
+        .Single(link => link.GetProperty("name").GetString() == OwnOf(other).Name).GetProperty("waits").GetString();
 
     public static string UrlsOf(TestNode site) => $$"""{"urls":["{{site.Self.Url.GetLeftPart(UriPartial.Authority)}}"]}""";
 
@@ -119,7 +120,7 @@ internal static class TestSites
     /// <summary>All that a site has, as a copy of its folder would.</summary>
     public static List<Operation> Replayable(TestNode site) =>
     [
-        .. new[] { SystemTables.Sites, SystemTables.Tables, SystemTables.Versions, "t" }
+        .. new[] { SystemTables.Sites, SystemTables.Lineages, SystemTables.Tables, SystemTables.Versions, "t" }
             .SelectMany(
                 table =>
                     site.RowsOf(table).Select(row => new Operation.Put(table, row.Key, row.Value, row.ContentType))),

@@ -1,0 +1,88 @@
+using RaftCluster.Node.Tables;
+
+namespace RaftCluster.Node.Sites;
+
+/// <summary>Keeps another site's table apart from the one here if the two have only their name in common.</summary>
+/// <param name="local">This cluster.</param>
+internal sealed class HeardLineages(LocalSite local)
+{
+    /// <summary>Each page has all tables, and most of them are as they were.</summary>
+    private readonly Dictionary<string, (long Revision, ToldTable Told)> _noted = new(StringComparer.Ordinal);
+
+    /// <summary>Checks a table that is not followed yet.</summary>
+    /// <param name="told">What the other site says of it.</param>
+    /// <param name="theirs">Its sharing there.</param>
+    /// <param name="mine">Its sharing here; the default for none.</param>
+    /// <param name="copy">What was copied under that name; null for nothing.</param>
+    /// <param name="teller">The other site.</param>
+    /// <returns>Why its rows must stay there; null when they may come.</returns>
+    public string? Refuse(ToldTable told, TableSharing theirs, TableSharing mine, CopiedTable? copy, string teller)
+    {
+        using var rows = local.Store.Read();
+        var here = TableLineage.Of(TableLineage.Read(rows, told.Name).Text, mine);
+        return Refuse(told, here, TableLineage.Of(told.Lineage, theirs), copy, teller);
+    }
+
+    /// <summary>Notes that the rows of the other site's table may come, before the first one does.</summary>
+    /// <returns>The table as it is defined afterwards.</returns>
+    /// <exception cref="LinkFault">Another link has changed the lineage meanwhile.</exception>
+    public async ValueTask<LinkedTable> NoteAsync(
+        LinkedTable table, bool isFollowed, string own, string teller, CancellationToken stop)
+    {
+        var (name, told) = (table.Here.Name, table.Told);
+        if (_noted.GetValueOrDefault(name) == (table.Here.Revision, told))
+        {
+            return table;
+        }
+
+        (string? Text, long Revision) row;
+        using (var rows = local.Store.Read())
+        {
+            row = TableLineage.Read(rows, name);
+        }
+
+        var here = TableLineage.Of(row.Text, table.Here.Definition.Sharing);
+        var there = TableLineage.Of(told.Lineage, table.There.Sharing);
+        if (!isFollowed && Refuse(told, here, there, copy: null, teller) is not null)
+        {
+            throw new LinkFault(LinkReason.Starting, $"the table {name} has merged with another one meanwhile");
+        }
+
+        if (table.Here.Definition is var mine && mine.Sites[0] == own && here.SeesReturnIn(there))
+        {
+            // A site that was away may have taken the old departure for a new one. An edition states the sites again.
+            var stated = mine with { Sharing = mine.Sharing with { Edition = mine.Sharing.Edition + 1 } };
+            table = table with { Here = await local.DefineAsync(name, table.Here, stated, stop) ?? table.Here };
+        }
+
+        if (here.With(there) is var both && both.ToText() != row.Text)
+        {
+            _ = await local.ProposeAsync(both.ToReplace(table.Here, row.Revision), stop);
+        }
+
+        _noted[name] = (table.Here.Revision, told);
+        return table;
+    }
+
+    private static string? Refuse(
+        ToldTable told, TableLineage here, TableLineage there, CopiedTable? copy, string teller)
+    {
+        if (here.IsSameTable(there))
+        {
+            return null;
+        }
+
+        if (here.HasLeft(there, told.Follows))
+        {
+            return ShareAdvice.OfLeftHere(told.Name, teller);
+        }
+
+        if (there.HasLeft(here, copy?.Here == here.Base ? copy.There : 0))
+        {
+            return ShareAdvice.OfLeftThere(told.Name, teller);
+        }
+
+        // Whoever shares a table wants it merged with the first one that it meets.
+        return here.Merged.IsEmpty || there.Merged.IsEmpty ? null : ShareAdvice.OfNamesake(told.Name);
+    }
+}

@@ -1,0 +1,81 @@
+using System.Collections.Immutable;
+using System.Text;
+using System.Text.Json;
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Sites;
+
+/// <summary>
+/// Which table a name stands for at one site. A name alone does not say that: a site that was away or restored can
+/// still have a table that the others have dropped and made anew. The row outlives the table for that reason.
+/// </summary>
+/// <param name="Base">The base origin of the sharing that it describes.</param>
+/// <param name="Edition">The last edition of that sharing's definition.</param>
+/// <param name="Merged">The base origins of all sharings whose rows may be in it; empty until it meets one.</param>
+/// <param name="Left">The same of this site's earlier sharings of that name, each with the last edition.</param>
+internal sealed record TableLineage(
+    ulong Base, long Edition, ImmutableArray<ulong> Merged, ImmutableArray<OtherSharing> Left)
+{
+    private const int MostLeft = 1000;
+
+    /// <summary>The owner takes a site out in one edition, and lets it in again in another.</summary>
+    private const int EditionsToReturn = 2;
+
+    /// <summary>The text of a table's row, and its revision; null and 0 for none.</summary>
+    public static (string? Text, long Revision) Read(IRowReader rows, string table) =>
+        rows.Get(SystemTables.Lineages, Encoding.UTF8.GetBytes(table), rows.Position.Revision) is { } row
+            ? (Encoding.UTF8.GetString(row.Value.Span), row.Revision)
+            : default;
+
+    /// <summary>The lineage of a table's present sharing. The row of an earlier one says what was left.</summary>
+    /// <exception cref="JsonException">The text is no such row.</exception>
+    public static TableLineage Of(string? text, TableSharing sharing)
+    {
+        var noted = text is null ? null : JsonSerializer.Deserialize(text, SiteJson.Default.TableLineage);
+        if (noted?.Base == sharing.Base)
+        {
+            return noted with { Edition = sharing.Edition };
+        }
+
+        var left = noted?.Left.Concat(noted.Merged.Select(one => new OtherSharing(one, noted.Edition))) ?? [];
+        return new TableLineage(sharing.Base, sharing.Edition, [], [.. left.TakeLast(MostLeft)]);
+    }
+
+    /// <summary>Whether both stand for the same table.</summary>
+    public bool IsSameTable(TableLineage other) => Members().Intersect(other.Members()).Any();
+
+    /// <summary>Whether this site has left the other's table, and was not let in again.</summary>
+    /// <param name="other">The table at the other site.</param>
+    /// <param name="follows">The base origin of this site that the other follows; 0 for none.</param>
+    public bool HasLeft(TableLineage other, ulong follows)
+    {
+        var (members, hasNotHeard) = (other.Members().ToHashSet(), follows != 0 && follows != Base);
+        return Left.Any(
+            left => members.Contains(left.Base) && (hasNotHeard || other.Edition < left.Edition + EditionsToReturn));
+    }
+
+    /// <summary>Whether the other has a new sharing of a site whose earlier one has merged here.</summary>
+    public bool SeesReturnIn(TableLineage other) =>
+        other.Members().Except(Members()).Any(added => Merged.Any(known => SiteIds.AreOfOneSite(known, added)));
+
+    /// <summary>The lineage once the other's rows may come.</summary>
+    public TableLineage With(TableLineage other) =>
+        this with { Merged = [.. Members().Union(other.Members()).Order()] };
+
+    /// <summary>The text of its row.</summary>
+    public string ToText() => JsonSerializer.Serialize(this, SiteJson.Default.TableLineage);
+
+    /// <summary>Writes its row, unless the row or the table has changed since they were read.</summary>
+    public Transaction ToReplace(Table table, long revision)
+    {
+        var key = Encoding.UTF8.GetBytes(table.Name);
+        return new Transaction(
+            [table.Requirement!.Value],
+            [Condition.OnNumber(SystemTables.Lineages, key, ConditionSubject.Revision, Comparison.Equal, revision)],
+            [new Operation.Put(SystemTables.Lineages, key, Encoding.UTF8.GetBytes(ToText()), SystemTables.ContentType)],
+            []);
+    }
+
+    private IEnumerable<ulong> Members() => Merged.Append(Base);
+}
