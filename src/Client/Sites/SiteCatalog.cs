@@ -90,6 +90,14 @@ public sealed class SiteCatalog
     /// <exception cref="RaftClusterException">There is no such table.</exception>
     public Task UnshareAsync(string table, CancellationToken cancellation = default) => ChangeAsync(table, Unshared, force: false, cancellation);
 
+    /// <summary>The same, also if this cluster is a home. The table's owner then takes its rows.</summary>
+    /// <param name="table">The table.</param>
+    /// <param name="force">Whether to leave though rows are written here.</param>
+    /// <param name="cancellation">Gives up.</param>
+    /// <exception cref="RaftClusterException">There is no such table.</exception>
+    public Task UnshareAsync(string table, bool force, CancellationToken cancellation = default) =>
+        ChangeAsync(table, Unshared, force, cancellation);
+
     /// <summary>Takes a cluster that is lost for good out of all tables, and ends the link. This one writes the rows whose home it was.</summary>
     /// <remarks>Ask one of the remaining sites. The others follow its definitions, and only have to end their links.</remarks>
     /// <param name="name">Its name.</param>

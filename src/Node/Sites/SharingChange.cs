@@ -99,7 +99,7 @@ internal static class SharingChange
                 ? new Fault(
                     "home",
                     $"has rows that are written at {own}, and the other sites go on: give them away first with "
-                    + $"'raftctl table home'")
+                    + "'raftctl table home'. If no other site has this table any more, unshare it with --force")
                 : null;
         }
 

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Sites;
+using RaftCluster.Tests.Cli;
 using static RaftCluster.Tests.Node.Sites.TestSites;
 
 namespace RaftCluster.Tests.Node.Sites;
@@ -140,7 +141,8 @@ public sealed class DepartureTests
         Assert.Equal("table-conflict", (await us.SendAsync("PUT", Table, Unshared)).Code);
 
         await PartAsync(eu, ap);
-        await us.WriteAsync("PUT", $"{Table}?force=true", Unshared);
+        var prompt = new Prompt { Endpoints = us.Self.Url.ToString() };
+        Assert.Equal(0, await prompt.RunAsync("table", "unshare", "t", "--force"));
         await HasSitesAsync(ap, "eu ap");
         Assert.Contains(
             "has left t", (await ap.SendAsync("PUT", $"{Table}/rows/1", "{}")).Text, StringComparison.Ordinal);

@@ -77,12 +77,18 @@ internal static class ShareCommand
     internal static Command Unshare(Terminal terminal, GlobalOptions globals)
     {
         var name = Table();
-        var command = new Command("unshare", "Ends the sharing of a table in this cluster. Its rows stay, here and there.") { name };
+        var force = new Option<bool>("--force")
+        {
+            Description = "Leaves though this site is a home. Its writes that are still on their way stay here.",
+        };
+        var command = new Command(
+            "unshare", "Ends the sharing of a table in this cluster. Its rows stay, here and there.")
+        { name, force };
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
             var table = context.Parsed.GetRequiredValue(name);
             var before = await FindAsync(client, table, context.Cancellation);
-            await client.Sites.UnshareAsync(table, context.Cancellation);
+            await client.Sites.UnshareAsync(table, context.Parsed.GetValue(force), context.Cancellation);
             if (RulesOf(before).Count > 0 && RulesOf(await FindAsync(client, table, context.Cancellation)).Count == 0)
             {
                 await TellLostRulesAsync(
