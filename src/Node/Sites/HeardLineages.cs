@@ -48,14 +48,15 @@ internal sealed class HeardLineages(LocalSite local)
             throw new LinkFault(LinkReason.Starting, $"the table {name} has merged with another one meanwhile");
         }
 
-        if (table.Here.Definition is var mine && mine.Sites[0] == own && here.SeesReturnIn(there))
+        var (mine, both) = (table.Here.Definition, here.With(there));
+        if (mine.Sites[0] == own && here.SeesReturnIn(both))
         {
             // A site that was away may have taken the old departure for a new one. An edition states the sites again.
             var stated = mine with { Sharing = mine.Sharing with { Edition = mine.Sharing.Edition + 1 } };
             table = table with { Here = await local.DefineAsync(name, table.Here, stated, stop) ?? table.Here };
         }
 
-        if (here.With(there) is var both && both.ToText() != row.Text)
+        if (both.ToText() != row.Text)
         {
             _ = await local.ProposeAsync(both.ToReplace(table.Here, row.Revision), stop);
         }

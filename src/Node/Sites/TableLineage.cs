@@ -17,7 +17,8 @@ namespace RaftCluster.Node.Sites;
 internal sealed record TableLineage(
     ulong Base, long Edition, ImmutableArray<ulong> Merged, ImmutableArray<OtherSharing> Left)
 {
-    private const int MostLeft = 1000;
+    /// <summary>Keeps the row short, whatever another site tells. One member in common is enough.</summary>
+    private const int MostKept = 1000;
 
     /// <summary>The owner takes a site out in one edition, and lets it in again in another.</summary>
     private const int EditionsToReturn = 2;
@@ -39,7 +40,7 @@ internal sealed record TableLineage(
         }
 
         var left = noted?.Left.Concat(noted.Merged.Select(one => new OtherSharing(one, noted.Edition))) ?? [];
-        return new TableLineage(sharing.Base, sharing.Edition, [], [.. left.TakeLast(MostLeft)]);
+        return new TableLineage(sharing.Base, sharing.Edition, [], [.. left.TakeLast(MostKept)]);
     }
 
     /// <summary>Whether both stand for the same table.</summary>
@@ -61,7 +62,7 @@ internal sealed record TableLineage(
 
     /// <summary>The lineage once the other's rows may come.</summary>
     public TableLineage With(TableLineage other) =>
-        this with { Merged = [.. Members().Union(other.Members()).Order()] };
+        this with { Merged = [.. Members().Union(other.Members()).Take(MostKept)] };
 
     /// <summary>The text of its row.</summary>
     public string ToText() => JsonSerializer.Serialize(this, SiteJson.Default.TableLineage);
