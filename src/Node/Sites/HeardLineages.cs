@@ -11,23 +11,34 @@ internal sealed class HeardLineages(LocalSite local)
 
     /// <summary>Checks a table that is not followed yet.</summary>
     /// <param name="told">What the other site says of it.</param>
-    /// <param name="theirs">Its sharing there.</param>
-    /// <param name="mine">Its sharing here; the default for none.</param>
+    /// <param name="theirs">Its definition there.</param>
+    /// <param name="mine">Its definition here; null for none.</param>
     /// <param name="copy">What was copied under that name; null for nothing.</param>
-    /// <param name="teller">The other site.</param>
-    /// <returns>Why its rows must stay there; null when they may come.</returns>
-    public string? Refuse(ToldTable told, TableSharing theirs, TableSharing mine, CopiedTable? copy, string teller)
+    /// <param name="site">The other site.</param>
+    /// <returns>Why its rows must stay there, or null; and whether the table here joins an older sharing.</returns>
+    public (string? Refusal, bool Joins) Check(
+        ToldTable told, TableDefinition theirs, TableDefinition? mine, CopiedTable? copy, SiteRow site)
     {
         using var rows = local.Store.Read();
-        var here = TableLineage.Of(TableLineage.Read(rows, told.Name).Text, mine);
-        return Refuse(told, here, TableLineage.Of(told.Lineage, theirs), copy, teller);
+        var here = TableLineage.Of(TableLineage.Read(rows, told.Name).Text, mine?.Sharing ?? default);
+        var there = TableLineage.Of(told.Lineage, theirs.Sharing);
+        if (Refuse(told, here, there, copy?.Here == here.Base ? copy.There : 0) is { } refusal)
+        {
+            return (refusal, false);
+        }
+
+        // A new table chooses the one that it joins. If two chose it, it would connect them.
+        var isAwaited = there.IsNew && !here.IsNew && !here.IsSameTable(there) && site.Format >= PageFormats.Second;
+        return isAwaited
+            ? (ShareAdvice.OfNewcomer(told.Name, site.Name), false)
+            : (null, here.IsNew && there.Merged.Any(one => one != here.Base && one != there.Base));
     }
 
     /// <summary>Notes that the rows of the other site's table may come, before the first one does.</summary>
     /// <returns>The table as it is defined afterwards.</returns>
     /// <exception cref="LinkFault">Another link has changed the lineage meanwhile.</exception>
     public async ValueTask<LinkedTable> NoteAsync(
-        LinkedTable table, bool isFollowed, string own, string teller, CancellationToken stop)
+        LinkedTable table, bool isFollowed, string own, CancellationToken stop)
     {
         var (name, told) = (table.Here.Name, table.Told);
         if (_noted.GetValueOrDefault(name) == (table.Here.Revision, told))
@@ -43,7 +54,7 @@ internal sealed class HeardLineages(LocalSite local)
 
         var here = TableLineage.Of(row.Text, table.Here.Definition.Sharing);
         var there = TableLineage.Of(told.Lineage, table.There.Sharing);
-        if (!isFollowed && Refuse(told, here, there, copy: null, teller) is not null)
+        if (!isFollowed && Refuse(told, here, there, followed: 0) is not null)
         {
             throw new LinkFault(LinkReason.Starting, $"the table {name} has merged with another one meanwhile");
         }
@@ -65,8 +76,7 @@ internal sealed class HeardLineages(LocalSite local)
         return table;
     }
 
-    private static string? Refuse(
-        ToldTable told, TableLineage here, TableLineage there, CopiedTable? copy, string teller)
+    private static string? Refuse(ToldTable told, TableLineage here, TableLineage there, ulong followed)
     {
         if (here.IsSameTable(there))
         {
@@ -75,15 +85,15 @@ internal sealed class HeardLineages(LocalSite local)
 
         if (here.HasLeft(there, told.Follows))
         {
-            return ShareAdvice.OfLeftHere(told.Name, teller);
+            return ShareAdvice.OfLeftHere(told.Name);
         }
 
-        if (there.HasLeft(here, copy?.Here == here.Base ? copy.There : 0))
+        if (there.HasLeft(here, followed))
         {
-            return ShareAdvice.OfLeftThere(told.Name, teller);
+            return ShareAdvice.OfLeftThere(told.Name);
         }
 
         // Whoever shares a table wants it merged with the first one that it meets.
-        return here.Merged.IsEmpty || there.Merged.IsEmpty ? null : ShareAdvice.OfNamesake(told.Name);
+        return here.IsNew || there.IsNew ? null : ShareAdvice.OfNamesake(told.Name);
     }
 }

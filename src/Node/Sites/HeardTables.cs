@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Text;
 using System.Text.Json;
 using RaftCluster.Node.Tables;
@@ -44,16 +45,23 @@ internal sealed class HeardTables(LocalSite local)
                     continue;
                 }
 
-                var sharing = known?.Definition.Sharing ?? default;
-                var isFollowed = copy?.Here == sharing.Base && copy.There == theirs.Sharing.Base;
-                if (!isFollowed && _lineages.Refuse(told, theirs.Sharing, sharing, copy, site.Name) is { } apart)
+                if (known is { Definition.Sites: { IsEmpty: false } sites } && !sites.Contains(site.Name))
+                {
+                    // Only a site that has the table can bring another one in.
+                    continue;
+                }
+
+                var isFollowed = copy?.There == theirs.Sharing.Base && copy.Here == known?.Definition.Sharing.Base;
+                var (apart, joins) =
+                    isFollowed ? default : _lineages.Check(told, theirs, known?.Definition, copy, site);
+                if (apart is not null)
                 {
                     problem ??= new LinkFault(LinkReason.Definition, apart);
                     continue;
                 }
 
                 // Each page has all tables, and most of them are as they were.
-                if (!IsAgreed(known, theirs) && Decide(told.Name, known, theirs, own, head) is { } taken)
+                if (!IsAgreed(known, theirs) && Decide(told.Name, known, theirs, own, head, joins) is { } taken)
                 {
                     known = await local.DefineAsync(told.Name, known, taken, stop);
                 }
@@ -63,7 +71,7 @@ internal sealed class HeardTables(LocalSite local)
                     var linked = new LinkedTable(known, theirs, told);
                     if (own.Rules is not null)
                     {
-                        linked = await _lineages.NoteAsync(linked, isFollowed, own.Name, site.Name, stop);
+                        linked = await _lineages.NoteAsync(linked, isFollowed, own.Name, stop);
                     }
 
                     tables.Add(linked);
@@ -113,7 +121,8 @@ internal sealed class HeardTables(LocalSite local)
             && ReferenceEquals(agreed.Theirs, theirs);
 
     /// <summary>The definition to write here; null when the present one stays.</summary>
-    private TableDefinition? Decide(string table, Table? known, TableDefinition theirs, OwnSite site, PageHead head)
+    private TableDefinition? Decide(
+        string table, Table? known, TableDefinition theirs, OwnSite site, PageHead head, bool joins)
     {
         var (own, teller) = (site.Name, head.Site.Name);
         if (known is not { Definition: var mine })
@@ -134,12 +143,6 @@ internal sealed class HeardTables(LocalSite local)
             throw new LinkFault(LinkReason.Definition, ShareAdvice.OfUnshared(table, theirs, teller));
         }
 
-        if (!mine.Sites.Contains(teller))
-        {
-            // Only a site that has the table can bring another one in.
-            return null;
-        }
-
         var (order, isSame) = (theirs.Sharing.Edition.CompareTo(mine.Sharing.Edition), SitesDefinition.IsSameShape(mine, theirs));
         var isContested = mine.Sites[0] != theirs.Sites[0] && (order > 0 ? mine.Sites[0] == own : theirs.Sites[0] == teller);
         var (older, newer) = order > 0 ? (mine, theirs) : (theirs, mine);
@@ -157,20 +160,26 @@ internal sealed class HeardTables(LocalSite local)
             return null;
         }
 
-        // Two sites that began to share at once have each named itself first, and must agree on one.
-        var isTaken = order != 0 ? order > 0 : string.CompareOrdinal(theirs.Sites[0], mine.Sites[0]) < 0 && mine.Sites.Contains(theirs.Sites[0]);
-        if (!isTaken)
+        // Who joins a table that others share leaves it to their owner.
+        if (order > 0 || (joins && isSame && mine.Sites[0] != theirs.Sites[0]))
         {
-            _agreed[table] = (known.Revision, theirs);
-            return null;
+            return Take(theirs.Sites, theirs.Sharing.Edition);
         }
 
-        return theirs with
+        // Two sites that began to share at once have each named itself first, and must agree on one.
+        if (order == 0 && string.CompareOrdinal(theirs.Sites[0], mine.Sites[0]) < 0
+            && mine.Sites.Contains(theirs.Sites[0]))
         {
-            Sites = order > 0 ? theirs.Sites : [.. theirs.Sites.Union(mine.Sites)],
-            Homes = mine.Homes,
-            Sharing = mine.Sharing with { Edition = theirs.Sharing.Edition },
-        };
+            // The other site hears of more sites only by a new edition.
+            ImmutableArray<string> both = [.. theirs.Sites.Union(mine.Sites)];
+            return Take(both, theirs.Sharing.Edition + (both.Length > theirs.Sites.Length ? 1 : 0));
+        }
+
+        _agreed[table] = (known.Revision, theirs);
+        return null;
+
+        TableDefinition Take(ImmutableArray<string> sites, long edition) =>
+            theirs with { Sites = sites, Homes = mine.Homes, Sharing = mine.Sharing with { Edition = edition } };
     }
 
     private TableDefinition Read(ToldTable told, OwnSite own, SiteRow site)

@@ -13,20 +13,21 @@ internal static class ShareAdvice
         + $"the two{(HasSums(theirs) ? ", whose sums then add up" : "")}, or drop one of them";
 
     /// <summary>The other site goes on with a table that this one has left.</summary>
-    public static string OfLeftHere(string table, string teller) =>
-        $"its {table} is a table that this site has stopped sharing, so its rows stay there. "
-        + $"{RemedyForOld(table, $"at {teller}")} If other sites go on with it, its owner can take this site out and "
-        + "add it again";
+    public static string OfLeftHere(string table) =>
+        $"its {table} is a table that this site has stopped sharing. {Choice(table)}";
 
     /// <summary>The other site has left the table here, and shares another one of that name.</summary>
-    public static string OfLeftThere(string table, string teller) =>
-        $"it has stopped sharing the table {table} here, and its {table} is a later one. {RemedyForOld(table, "here")} "
-        + $"If other sites go on with it, its owner can take {teller} out and add it again";
+    public static string OfLeftThere(string table) =>
+        $"it has stopped sharing the table {table} here, and its {table} is a later one. {Choice(table)}";
 
     /// <summary>Each of the two tables has been shared with others, and nothing connects them.</summary>
     public static string OfNamesake(string table) =>
-        $"its {table} and the {table} here are two tables, and each has been shared with other sites. "
-        + RemedyForOld(table, "at each site of the old one");
+        $"its {table} and the {table} here are two tables, and each has been shared with other sites. {Choice(table)}";
+
+    /// <summary>The other site has just shared its table.</summary>
+    public static string OfNewcomer(string table, string teller) =>
+        $"it has shared a table {table}, which has not joined the one here yet. If that lasts, 'raftctl site list' at "
+        + $"{teller} says why";
 
     /// <summary>Both tables are shared, and their definitions differ.</summary>
     public static string OfDifferent(string table, TableDefinition mine, TableDefinition theirs, string teller) =>
@@ -39,8 +40,11 @@ internal static class ShareAdvice
     private static bool HasSums(TableDefinition table) =>
         MergeDefinition.RulesOf(table).Values.Contains(ColumnRule.Sum);
 
-    private static string RemedyForOld(string table, string where) =>
-        $"Run 'raftctl table unshare {table}' {where}. Then drop it, or share it again to merge its rows.";
+    /// <summary>Only the operator knows which table has the rows that count. The later one can be empty.</summary>
+    private static string Choice(string table) =>
+        $"Look at the rows of both, and choose the table that stays. At the sites of the other one, run 'raftctl table "
+        + $"unshare {table}', and then drop it or share it again. The owner of the table that stays may have to add "
+        + "those sites again";
 
     private static string Remedy(string table, TableDefinition theirs, string teller)
     {
@@ -51,7 +55,8 @@ internal static class ShareAdvice
                 static home => !home.Prefix.All(
                     static letter => char.IsAsciiLetterOrDigit(letter) || letter is '/' or '_' or '.' or ':')))
         {
-            return $"PUT its definition, which has the rule {rule}, to /v1/tables/{table}";
+            return $"PUT its definition, which has the rule {rule}, to /v1/tables/{table}"
+                + (HasSums(theirs) ? " with this site first in sites" : "");
         }
 
         var homes = string.Concat(

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Text;
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
@@ -22,6 +23,10 @@ internal sealed record TableLineage(
 
     /// <summary>The owner takes a site out in one edition, and lets it in again in another.</summary>
     private const int EditionsToReturn = 2;
+
+    /// <summary>Whether it has merged with nothing yet.</summary>
+    [JsonIgnore]
+    public bool IsNew => Merged.IsEmpty;
 
     /// <summary>The text of a table's row, and its revision; null and 0 for none.</summary>
     public static (string? Text, long Revision) Read(IRowReader rows, string table) =>

@@ -27,14 +27,12 @@ public sealed class SuccessorTests
         await StayApartAsync(eu, us);
 
         await us.WriteAsync("PUT", Table, Unshared);
-        await UntilAsync(async () => await RefusedAsync() == """["t"]""");
+        await UntilAsync(async () => await RefusedAsync(eu) == """["t"]""");
         await us.WriteAsync("DELETE", Table);
         await us.SeesAsync("new", "{}");
         await MeetAsync(eu, us);
-        Assert.Equal("[]", await RefusedAsync());
+        Assert.Equal("[]", await RefusedAsync(eu));
         Assert.Equal(("new", "new"), (KeysOf(eu), KeysOf(us)));
-
-        async Task<string> RefusedAsync() => (await eu.LinkStateAsync()).GetProperty("refused").GetRawText();
     }
 
     [Fact]
@@ -173,6 +171,63 @@ public sealed class SuccessorTests
         await MeetAsync(ap, us);
     }
 
+    [Fact]
+    public async Task Site_that_shares_its_table_late_leaves_owner_and_sites_as_they_are()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var ap = await StartAsync("ap");
+        await ShareOldAsync(Three, eu, us);
+        await MakeAnewAsync(ap, """{"sites":["ap","eu"]}""");
+
+        await LinkAsync(eu, us, ap);
+        await us.SeesAsync("new", "{}");
+        await ap.SeesAsync("old", "{}");
+        Assert.Equal(("eu us ap", "eu us ap"), (await SitesAsync(eu), await SitesAsync(ap)));
+    }
+
+    [Fact]
+    public async Task Sites_that_begin_at_once_agree_on_all_sites_that_they_named()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await eu.WriteAsync("PUT", Table, Two);
+        await us.WriteAsync("PUT", Table, """{"sites":["us","eu","ap"]}""");
+
+        await LinkAsync(eu, us);
+        await HasSitesAsync(eu, "eu us ap");
+        await HasSitesAsync(us, "eu us ap");
+    }
+
+    [Fact]
+    public async Task New_table_does_not_connect_two_others_that_hear_it_first()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var ap = await StartAsync("ap");
+        await using var sa = await StartAsync("sa");
+        await ShareOldAsync("""{"sites":["us","sa","eu"]}""", us, sa);
+        await PartAsync(us, sa);
+        await DropAsync(us);
+        await MakeAnewAsync(us, """{"sites":["us","ap","eu"]}""");
+        await LinkAsync(us, ap);
+        await MeetAsync(us, ap);
+        await eu.WriteAsync("PUT", Table, """{"sites":["eu","us","sa"]}""");
+
+        foreach (var other in new[] { us, sa })
+        {
+            await CutAsync(eu, other);
+            await other.WriteAsync("PUT", "/v1/sites/eu", UrlsOf(eu));
+            await SaysAsync(other, eu, "has not joined the one here yet");
+        }
+
+        await LinkAsync(eu, us);
+        await MeetAsync(eu, us);
+        await LinkAsync(eu, sa);
+        await UntilAsync(async () => await RefusedAsync(sa) == """["t"]""");
+        Assert.Equal(("new", "new", "old"), (KeysOf(eu), KeysOf(us), KeysOf(sa)));
+    }
+
     /// <returns>What us had while both shared the old table.</returns>
     private static async Task<List<Operation>> BackUpAndDropAsync(
         TestNode eu, bool isRestored, bool hadCopied, bool andMakeAnew)
@@ -212,6 +267,9 @@ public sealed class SuccessorTests
         await SaysAsync(withOld, withNew, "its t is a later one");
         Assert.Equal(("new", "old"), (KeysOf(withNew), KeysOf(withOld)));
     }
+
+    private static async Task<string> RefusedAsync(TestNode site) =>
+        (await site.LinkStateAsync()).GetProperty("refused").GetRawText();
 
     private static Task SaysAsync(TestNode site, TestNode other, string words) =>
         UntilAsync(async () => (await site.WhyItWaitsAsync(other))?.Contains(words, StringComparison.Ordinal) == true);
