@@ -50,6 +50,8 @@ public sealed class ConflictCommandTests : IAsyncLifetime
     {
         Assert.Equal(ExitCodes.Ok, await _prompt.RunAsync("conflict", "list", "carts", "--prefix", "a/"));
         Assert.Equal(["a/1", "a/1"], _prompt.Out.TrimEnd().Split('\n').Select(line => line.Split('\t')[0]));
+        Assert.Equal(ExitCodes.Ok, await _prompt.RunAsync("conflict", "watch", "carts", "--prefix", "b", "--once"));
+        Assert.Equal(["b", "b"], _prompt.Out.TrimEnd().Split('\n').Select(line => line.Split('\t')[0]));
     }
 
     [Theory]
@@ -73,6 +75,23 @@ public sealed class ConflictCommandTests : IAsyncLifetime
         Assert.Contains("carts/b stays as it is: the command ended with exit code 3", _prompt.Error, StringComparison.Ordinal);
         Assert.Equal("""{"items":["both"]}""", (await _node.GetAsync("/v1/tables/carts/rows/a%2F1")).Text);
         Assert.Equal("1", (await _node.GetAsync("/v1/tables/carts/rows/b"))["Raft-Conflicts"]);
+    }
+
+    [Theory]
+    [InlineData(0, """{"items":["jam"],"note":2}""")]
+    [InlineData(1, """{"items":["tea"],"note":1}""")]
+    [InlineData(2, """{"items":[],"note":2}""")]
+    public async Task The_client_keeps_the_columns_that_its_type_lacks(int taken, string row)
+    {
+        await _node.SendAsync("PUT", "/v1/tables/carts/rows/c", """{"items":["tea"],"note":1}""");
+        await _node.SendAsync("PUT", "/v1/tables/carts/rows/c", """{"items":["jam"],"note":2}""");
+        using var client = new RaftClusterClient(_node.Self.Url);
+
+        await client.Conflicts.ResolveAsync(
+            "carts", "c", ExampleJson.Default.Cart, carts => carts.ElementAtOrDefault(taken) ?? new Cart([]),
+            TestContext.Current.CancellationToken);
+
+        Assert.Equal(row, (await _node.GetAsync("/v1/tables/carts/rows/c")).Text);
     }
 
     [Fact]

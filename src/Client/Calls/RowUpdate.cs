@@ -69,8 +69,26 @@ internal static class RowUpdate
         }
 
         var value = read.As(type);
-        var (row, before) = (JsonNode.Parse(read.Value.Span)!.AsObject(), Columns(value, type));
-        var after = Columns(change(value), type);
+        return Overlay(JsonNode.Parse(read.Value.Span)!.AsObject(), Columns(value, type), Columns(change(value), type));
+    }
+
+    /// <summary>
+    /// The row that versions merge to. Columns that the type lacks come from the version that was taken, or else from
+    /// the first.
+    /// </summary>
+    internal static byte[] Merged<T>(List<JsonElement> versions, Func<IReadOnlyList<T>, T> merge, JsonTypeInfo<T> type)
+    {
+        var values = versions.ConvertAll(version => version.Deserialize(type)!);
+        var before = values.ConvertAll(value => Columns(value, type));
+        var after = Columns(merge(values), type);
+        var taken = Math.Max(0, before.FindIndex(one => JsonNode.DeepEquals(one, after)));
+        return versions.Count == 0
+            ? Overlay([], [], after)
+            : Overlay(JsonObject.Create(versions[taken])!, before[taken], after);
+    }
+
+    private static byte[] Overlay(JsonObject row, JsonObject before, JsonObject after)
+    {
         foreach (var (name, _) in before.Where(column => !after.ContainsKey(column.Key)))
         {
             _ = row.Remove(name);

@@ -114,6 +114,7 @@ public sealed class ConflictClient
     /// <param name="merge">Makes one of them, the newest first. Writes that removed the row are not among them.</param>
     /// <param name="cancellation">Gives up.</param>
     /// <returns>Whether there was anything to resolve.</returns>
+    /// <remarks>Columns that the type lacks come from the version that was taken, or else from the newest.</remarks>
     /// <example>
     /// <code>
     /// await foreach (var conflict in client.Conflicts.ListAsync("carts"))
@@ -133,8 +134,8 @@ public sealed class ConflictClient
             return false;
         }
 
-        var versions = read.Versions.Where(static version => !version.Deleted).Select(version => version.Value.Deserialize(type)!).ToList();
-        await ResolveAsync(table, read, JsonSerializer.SerializeToUtf8Bytes(merge(versions), type), cancellation);
+        var versions = read.Versions.Where(static version => !version.Deleted).Select(static one => one.Value);
+        await ResolveAsync(table, read, RowUpdate.Merged([.. versions], merge, type), cancellation);
         return true;
     }
 

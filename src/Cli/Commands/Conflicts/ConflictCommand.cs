@@ -170,7 +170,8 @@ internal static class ConflictCommand
             return null;
         }
 
-        await foreach (var row in client.Conflicts.ListAsync(table, key, limit: 1, context.Cancellation))
+        // A token may be limited to a prefix.
+        await foreach (var row in client.Conflicts.ListWithPrefixAsync(table, key, key, 1, context.Cancellation))
         {
             return row.Key == key
                 ? found with { Versions = [.. found.Versions, .. row.Versions.Where(static version => version.State == VersionState.Lost)] }

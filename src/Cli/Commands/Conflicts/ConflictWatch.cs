@@ -22,6 +22,10 @@ internal static class ConflictWatch
             CustomParser = Durations.Parse,
             DefaultValueFactory = _ => TimeSpan.FromSeconds(1),
         };
+        var prefix = new Option<string?>("--prefix")
+        {
+            Description = "Only rows whose keys begin so. The lock is then 'conflicts/TABLE/PREFIX'.",
+        };
         var once = new Option<bool>("--once") { Description = "Looks once, and ends." };
         var command = new Command(
             "watch",
@@ -30,10 +34,10 @@ internal static class ConflictWatch
             + "The command gets the row on standard input, as 'conflict list --json' prints it, and its address in RAFT_TABLE and RAFT_KEY.\n"
             + "It prints what the row becomes: a JSON object, or null to remove it. If it prints nothing, or fails, the conflict stays open\n"
             + "until the row changes. Of several that watch a table, one decides at a time, and the next goes on when it ends.")
-        { table, exec, every, once };
+        { table, prefix, exec, every, once };
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
-            var watched = context.Parsed.GetRequiredValue(table);
+            var watched = new Rows(context.Parsed.GetRequiredValue(table), context.Parsed.GetValue(prefix) ?? "");
             var pause = context.Parsed.GetValue(once) ? (TimeSpan?)null : context.Parsed.GetValue(every);
             try
             {
@@ -54,14 +58,17 @@ internal static class ConflictWatch
         return command;
     }
 
-    private static async Task<int> DecideAsync(CommandContext context, RaftClusterClient client, string table, string program, TimeSpan? pause)
+    private static async Task<int> DecideAsync(
+        CommandContext context, RaftClusterClient client, Rows rows, string program, TimeSpan? pause)
     {
-        await using var held = await LockWait.RunAsync(context, client, enough => client.Locks.AcquireAsync($"conflicts/{table}", cancellation: enough));
+        var name = rows.Prefix.Length == 0 ? $"conflicts/{rows.Table}" : $"conflicts/{rows.Table}/{rows.Prefix}";
+        await using var held = await LockWait.RunAsync(
+            context, client, enough => client.Locks.AcquireAsync(name, cancellation: enough));
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(context.Cancellation, held.Lost);
-        var decider = new Decider(context, client, table, program);
+        var decider = new Decider(context, client, rows.Table, program);
         try
         {
-            await FollowAsync(context, client, table, pause, decider.DecideAsync, stop.Token);
+            await FollowAsync(context, client, rows, pause, decider.DecideAsync, stop.Token);
             return decider.HasFailed ? ExitCodes.Refused : ExitCodes.Ok;
         }
         catch (OperationCanceledException) when (held.Lost.IsCancellationRequested && !context.Cancellation.IsCancellationRequested)
@@ -72,13 +79,14 @@ internal static class ConflictWatch
 
     /// <summary>Has each open conflict looked at once, and again when its row has changed.</summary>
     private static async Task FollowAsync(
-        CommandContext context, RaftClusterClient client, string table, TimeSpan? pause, Func<RowConflict, CancellationToken, Task> see, CancellationToken stop)
+        CommandContext context, RaftClusterClient client, Rows rows, TimeSpan? pause,
+        Func<RowConflict, CancellationToken, Task> see, CancellationToken stop)
     {
         var known = new Dictionary<string, string>(StringComparer.Ordinal);
         while (true)
         {
             var open = new HashSet<string>(StringComparer.Ordinal);
-            await foreach (var row in client.Conflicts.ListAsync(table, cancellation: stop))
+            await foreach (var row in client.Conflicts.ListWithPrefixAsync(rows.Table, rows.Prefix, cancellation: stop))
             {
                 if (row.IsOpen && open.Add(row.Key) && known.GetValueOrDefault(row.Key) != row.Context)
                 {
@@ -112,4 +120,6 @@ internal static class ConflictWatch
 
         await context.Terminal.Out.FlushAsync(context.Cancellation);
     }
+
+    private sealed record Rows(string Table, string Prefix);
 }
