@@ -309,10 +309,10 @@ internal sealed class Call(HttpContext http, HttpServices api, RequestTarget tar
     }
 
     /// <summary>Ends the answer with a JSON object that holds text.</summary>
-    public ValueTask EndJsonAsync(Action<Utf8JsonWriter> write)
+    public ValueTask EndJsonAsync(Action<Utf8JsonWriter> write, int capacity = 256)
     {
         Response.ContentType = "application/json";
-        var body = new ArrayBufferWriter<byte>(256);
+        var body = new ArrayBufferWriter<byte>(capacity);
         using (var json = new Utf8JsonWriter(body, JsonText.Options))
         {
             json.WriteStartObject();

@@ -118,6 +118,11 @@ public sealed class CrossingTests
         Assert.Equal(401, (await node.GetAsync($"{Rows}/app1")).Status);
         Assert.Equal(200, (await node.GetAsync($"{Rows}/app1", reader)).Status);
         Assert.Equal(404, (await node.GetAsync($"{Rows}/other", reader)).Status);
+        if (definition != OneLeader)
+        {
+            var prompt = new Prompt { Endpoints = node.Self.Url.ToString(), Token = writer.Split(' ')[^1] };
+            Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("conflict", "resolve", "t/app1", "--delete"));
+        }
 
         async Task<string> TokenAsync(string name, string body) =>
             $"Authorization: Bearer "
@@ -172,6 +177,17 @@ public sealed class CrossingTests
         Assert.Contains("""{"n":1,"m":7}""", (await node.GetAsync(Rows)).Text, StringComparison.Ordinal);
         var refused = await node.SendAsync("PUT", Table, $$"""{"columns":[{"name":"n","type":"string"}]{{kind}}}""");
         Assert.Equal("table-conflict", refused.Code);
+    }
+
+    [Theory]
+    [InlineData(OneLeader)]
+    [InlineData(Shared)]
+    [InlineData(NoLeader)]
+    public async Task Row_that_is_too_long_as_it_would_be_kept_is_refused(string definition)
+    {
+        await using var node = await WithRowAsync(definition);
+        var row = $$"""{"v":"{{string.Concat(Enumerable.Repeat("😀", 90_000))}}"}""";
+        Assert.Equal("too-large", (await node.SendAsync("PUT", $"{Rows}/long", row)).Code);
     }
 
     [Fact]

@@ -1,8 +1,11 @@
 using System.IO.Pipelines;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Connections;
 using RaftCluster.Node.Http;
+using RaftCluster.Node.Http.Conflicts;
+using RaftCluster.Node.Tables;
 using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Node.Http;
@@ -121,6 +124,27 @@ public sealed class MemoryRoomTests
         await unread.EndAsync();
         Assert.Contains(_long, (await write).Text, StringComparison.Ordinal);
         Assert.Equal(_long, (await node.GetAsync("/v1/kv/long")).Text);
+    }
+
+    [Fact]
+    public async Task Room_for_versions_counts_the_defaults_of_added_columns()
+    {
+        const string Table = "/v1/tables/t";
+        await using var node = await TestNode.LeaderAsync();
+        await node.SendAsync("PUT", Table, Defined(""));
+        await node.SendAsync("PUT", $"{Table}/rows/k", """{"n":1}""");
+        await node.SendAsync("PUT", $"{Table}/rows/k", """{"n":2}""");
+        await node.SendAsync("PUT", Table, Defined($$""",{"name":"s","type":"string","default":"{{_long}}"}"""));
+        var answer = (await node.GetAsync($"{Table}/rows/k?conflicts=true")).Text;
+
+        using var rows = node.Store.Read();
+        var shape = new RowShape(new Definitions().Find(rows, "t", rows.Position.Revision)!.Definition);
+        var version = new ShownVersion("id", null, 0, """{"n":1}"""u8.ToArray(), VersionState.Open);
+        var counted = VersionAnswers.LengthOf(new ShownConflict([], "", [version, version]), shape);
+        Assert.InRange(answer.Length, 2 * _long.Length, counted);
+
+        static string Defined(string more) =>
+            $$"""{"leaderless":{},"conflicts":"record","columns":[{"name":"n","type":"number"}{{more}}]}""";
     }
 
     [Fact]

@@ -47,6 +47,11 @@ internal static class CopyRowRequests
             return request.RefuseAsync(Refusals.OfInput(fault));
         }
 
+        if (TableWrite.CheckLength(request, row) is { } tooLong)
+        {
+            return request.RefuseAsync(tooLong);
+        }
+
         var made = key is null ? Guid.CreateVersion7(now).ToString() : null;
         // A repeat without a key makes a row of its own, so nothing counts twice in one.
         var write = new WantedWrite { Value = row, TtlMs = ttlMs, IsRepeated = key is not null && isRepeated == true };

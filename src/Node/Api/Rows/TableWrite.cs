@@ -53,7 +53,8 @@ internal abstract class TableWrite(string table) : Write
         refused.Results is [OperationResult.Ranged { Rows: [var row] }] ? row.Revision : 0;
 
     /// <summary>Refuses a value that is too long as it would be kept.</summary>
-    protected static Problem? CheckLength(RequestContext request, byte[] value) => value.Length <= request.Node.Options.MaxValue
+    public static Problem? CheckLength(RequestContext request, byte[] value) =>
+        value.Length <= request.Node.Options.MaxValue
         ? null
         : new Problem(ProblemCode.TooLarge, $"the row has more than {request.Node.Options.MaxValue} bytes", "body");
 }

@@ -1,4 +1,5 @@
 using System.Text;
+using System.Text.Json;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
@@ -36,19 +37,20 @@ internal static class ConflictList
     {
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         var shape = new RowShape(page.Table.Definition);
-        return call.EndJsonAsync(json =>
+        var (count, length) = (0, 0L);
+        while (count < page.Items.Count && length < ConflictRequests.MostBytes)
         {
-            var next = page.Next;
-            json.WriteStartArray("items");
-            foreach (var row in page.Items)
-            {
-                // The table's defaults can make short versions long.
-                if (json.BytesCommitted + json.BytesPending >= ConflictRequests.MostBytes)
-                {
-                    next = row.Key;
-                    break;
-                }
+            length += VersionAnswers.LengthOf(page.Items[count++], shape);
+        }
 
+        return VersionAnswers.EndAsync(call, Write, length);
+
+        void Write(Utf8JsonWriter json)
+        {
+            var next = count < page.Items.Count ? page.Items[count].Key : page.Next;
+            json.WriteStartArray("items");
+            foreach (var row in page.Items.Take(count))
+            {
                 json.WriteStartObject();
                 json.WriteString("key", row.Key);
                 VersionAnswers.Write(json, row, shape);
@@ -57,7 +59,7 @@ internal static class ConflictList
 
             json.WriteEndArray();
             json.WriteString("next", next is null ? null : Encoding.UTF8.GetString(next));
-        });
+        }
     }
 
     /// <summary>Whether a request stays within the rows that its token is for.</summary>

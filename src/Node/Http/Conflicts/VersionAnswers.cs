@@ -7,6 +7,8 @@ namespace RaftCluster.Node.Http.Conflicts;
 /// <summary>Writes the versions of a row.</summary>
 internal static class VersionAnswers
 {
+    private const int BytesBesideValue = 256;
+
     public static ValueTask ShowAsync(Call call, Result.VersionsFound found)
     {
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
@@ -15,8 +17,19 @@ internal static class VersionAnswers
             call.Response.Headers.ETag = Call.ETag(revision);
         }
 
-        return call.EndJsonAsync(json => Write(json, found.Row, new RowShape(found.Table.Definition)));
+        var shape = new RowShape(found.Table.Definition);
+        return EndAsync(call, json => Write(json, found.Row, shape), LengthOf(found.Row, shape));
     }
+
+    /// <summary>Ends an answer of about some length, which takes its room before it takes the memory.</summary>
+    public static ValueTask EndAsync(Call call, Action<Utf8JsonWriter> write, long length) =>
+        call.RefuseLongAnswer(length) is { } refusal
+            ? call.RefuseAsync(refusal)
+            : call.EndJsonAsync(write, (int)Math.Clamp(length, BytesBesideValue, 64 << 20));
+
+    /// <summary>About how long a row's versions are in an answer. Defaults can make short ones long.</summary>
+    public static long LengthOf(ShownConflict row, RowShape shape) =>
+        row.Key.Length + row.Context.Length + row.Length + (row.Versions.Count * (BytesBesideValue + shape.MostAdded));
 
     /// <summary>Writes a row's context and versions, into an object that is begun.</summary>
     public static void Write(Utf8JsonWriter json, ShownConflict row, RowShape shape)
