@@ -52,6 +52,7 @@ internal sealed class SharedChanges
         // Positions in the history before a restore confirm nothing of the restored one.
         site = site.Id == asker ? site : site with { Position = 0, Copied = [], Mark = null };
         var copies = site.Copied.ToDictionary(static copy => (copy.Table, copy.Here), static copy => copy.There);
+        var lineageOf = TableLineage.TextsOf(rows, _tables.Count);
         _head = new PageHead(own, Product.Version, Now(clock), rows.Position.Time, rows.Position.Revision, site.Position,
         [
             .. _tables.Values.Select(table => new ToldTable(
@@ -60,7 +61,7 @@ internal sealed class SharedChanges
                 table.Revision,
                 copies.GetValueOrDefault((table.Name, table.Definition.Sharing.Base)))
             {
-                Lineage = TableLineage.Read(rows, table.Name).Text,
+                Lineage = lineageOf(table.Name),
             }),
         ])
         {

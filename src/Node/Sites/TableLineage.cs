@@ -34,6 +34,19 @@ internal sealed record TableLineage(
             ? (Encoding.UTF8.GetString(row.Value.Span), row.Revision)
             : default;
 
+    /// <summary>Reads the texts of some tables. A scan is cheaper, unless most rows are of dropped tables.</summary>
+    public static Func<string, string?> TextsOf(IRowReader rows, int tables)
+    {
+        if (rows.SizeOf(SystemTables.Lineages).Rows > 2 * tables)
+        {
+            return table => Read(rows, table).Text;
+        }
+
+        var texts = rows.Range(SystemTables.Lineages, KeyRange.All, rows.Position.Revision).ToDictionary(
+            static row => Encoding.UTF8.GetString(row.Key.Span), static row => Encoding.UTF8.GetString(row.Value.Span));
+        return table => texts.GetValueOrDefault(table);
+    }
+
     /// <summary>The lineage of a table's present sharing. The row of an earlier one says what was left.</summary>
     /// <exception cref="JsonException">The text is no such row.</exception>
     public static TableLineage Of(string? text, TableSharing sharing)
