@@ -17,7 +17,8 @@ internal static class PlacedDefinition
     public const int MostCopies = 15;
 
     private const int UsualPartitions = 256;
-    private const string Anew = "make a new table, and copy the rows with 'raftctl export' and 'raftctl import'";
+    private const string Anew =
+        "make a new table, and copy the rows with 'raftctl row list OLD --json | raftctl import - --table NEW'";
 
     /// <summary>Reads <c>n</c>.</summary>
     public static Fault? ReadCopies(JsonElement json, out int? n)

@@ -1,3 +1,5 @@
+using RaftCluster.Node.Tables;
+
 namespace RaftCluster.Tests.Node.Http;
 
 /// <summary>Tables: what their rows are, and what becomes of rows when that changes.</summary>
@@ -12,6 +14,16 @@ public sealed class TableTests
           {"name":"made","type":"string","default":"now"},
           {"name":"id","type":"string","default":"uuid"}]}
         """;
+
+    [Fact]
+    public void Refusal_to_place_an_existing_table_says_how_to_copy_it()
+    {
+        var wanted = new LeaderlessSettings(N: 2);
+
+        var fault = PlacedDefinition.Decide(new LeaderlessSettings(), new ClusterSize(3, 3, true), ref wanted);
+
+        Assert.Contains("raftctl row list OLD --json | raftctl import -", fault?.Detail, StringComparison.Ordinal);
+    }
 
     [Fact]
     public async Task A_table_is_made_read_listed_and_removed_with_its_rows()
