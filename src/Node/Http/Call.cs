@@ -254,7 +254,7 @@ internal sealed class Call(HttpContext http, HttpServices api, RequestTarget tar
     /// <returns>The refusal of a read for which there is none; null when the answer may be written.</returns>
     public Problem? RefuseLongAnswer(long length)
     {
-        if (length <= AnswerRoom.Tiny || IsHead || Refused is not null)
+        if (length <= Math.Max(RoomOfAnswer, AnswerRoom.Tiny) || IsHead || Refused is not null)
         {
             return null;
         }

@@ -12,7 +12,6 @@ namespace RaftCluster.Node.Routing;
 /// </summary>
 internal sealed class TableRouter(IStateMachine store)
 {
-    private readonly Definitions _definitions = new();
     private Known _known = new(-1, 0, FrozenDictionary<string, Table>.Empty, FrozenDictionary<long, Table>.Empty);
     private ImmutableHashSet<long> _droppedElsewhere = [];
 
@@ -69,7 +68,8 @@ internal sealed class TableRouter(IStateMachine store)
         }
 
         var tables = rows.Range(SystemTables.Tables, KeyRange.All, rows.Position.Revision)
-            .Select(row => _definitions.Of(Encoding.UTF8.GetString(row.Key.Span), row))
+            .Where(static row => row.Value.Span.IndexOf("\"leaderless\""u8) >= 0)
+            .Select(TableOf)
             .Where(table => table.Definition.Leaderless is not null)
             .ToArray();
         var known = new Known(
@@ -80,6 +80,11 @@ internal sealed class TableRouter(IStateMachine store)
         Volatile.Write(ref _known, known);
         return known;
     }
+
+    private Table TableOf(Row row) =>
+        _known.ByRevision.GetValueOrDefault(row.Created) is { } table && table.Revision == row.Revision
+            ? table
+            : Definitions.Read(Encoding.UTF8.GetString(row.Key.Span), row);
 
     private sealed record Known(
         long Version, long Revision, FrozenDictionary<string, Table> ByName, FrozenDictionary<long, Table> ByRevision)

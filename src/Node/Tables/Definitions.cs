@@ -5,9 +5,15 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Tables;
 
-/// <summary>Finds tables by name in the rows that define them. Definitions change seldom, so each is read once. For any thread.</summary>
+/// <summary>
+/// Finds tables by name in the rows that define them. Definitions change seldom, so it keeps those that it has read.
+/// For any thread.
+/// </summary>
 internal sealed class Definitions
 {
+    /// <summary>What a table counts beside its name and its stored definition.</summary>
+    public const int BytesBesideText = 256;
+
     private static readonly FrozenDictionary<string, Table> _builtIn = new[]
     {
         Table.KeyValue, Table.BuiltIn(SystemTables.Tables), Table.BuiltIn(SystemTables.Leases), Table.BuiltIn(SystemTables.Locks),
@@ -15,6 +21,29 @@ internal sealed class Definitions
     }.ToFrozenDictionary(table => table.Name, StringComparer.Ordinal);
 
     private readonly ConcurrentDictionary<string, Table> _read = new(StringComparer.Ordinal);
+    private readonly Lock _gate = new();
+    private long _kept;
+    private long _live;
+
+    /// <summary>The budget of all definitions. In memory, columns take several times their text.</summary>
+    public long Most { get; set; } = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 32;
+
+    /// <summary>How much of the budget the tables that exist take.</summary>
+    public static long BytesIn(IRowReader rows)
+    {
+        var size = rows.SizeOf(SystemTables.Tables);
+        return size.Bytes + (size.Rows * BytesBesideText);
+    }
+
+    /// <summary>How much of the budget a table takes whose stored definition has a length.</summary>
+    public static long BytesOf(string name, int length) => name.Length + length + BytesBesideText;
+
+    /// <summary>Reads a row of <see cref="SystemTables.Tables"/>, and keeps nothing.</summary>
+    public static Table Read(string name, Row row) =>
+        new(name, StoredDefinition.Read(row.Value), row.Revision, row.Created, row.Version)
+        {
+            Bytes = BytesOf(name, row.Value.Length),
+        };
 
     /// <summary>Finds a table, for its rows: the quota of <c>kv</c> is nothing to them, and not looked up.</summary>
     /// <param name="rows">A view of the rows.</param>
@@ -29,19 +58,38 @@ internal sealed class Definitions
     public Table? FindWhole(IRowReader rows, string name, long revision) =>
         FindDefined(rows, name, revision) ?? _builtIn.GetValueOrDefault(name);
 
+    /// <summary>All tables that were defined as of a revision.</summary>
+    public IEnumerable<Table> All(IRowReader rows, long revision) => rows
+        .Range(SystemTables.Tables, KeyRange.All, revision)
+        .Select(row => Of(Encoding.UTF8.GetString(row.Key.Span), row, rows));
+
     /// <summary>The table that a row of <see cref="SystemTables.Tables"/> defines.</summary>
-    public Table Of(string name, Row row)
+    /// <param name="name">The table's name.</param>
+    /// <param name="row">The row.</param>
+    /// <param name="rows">Its view, which tells whether the tables that exist need more than the budget.</param>
+    public Table Of(string name, Row row, IRowReader? rows = null)
     {
         if (_read.TryGetValue(name, out var read) && read.Revision == row.Revision)
         {
             return read;
         }
 
-        var table = new Table(name, StoredDefinition.Read(row.Value), row.Revision, row.Created, row.Version);
-        _read[name] = table;
-        return table;
+        var table = Read(name, row);
+        lock (_gate)
+        {
+            _kept += table.Bytes - (_read.GetValueOrDefault(name)?.Bytes ?? 0);
+            _live = rows is not null && _kept > Most ? BytesIn(rows) : _live;
+            // Nobody reports a drop. What exceeds the tables that exist is of dropped ones, so the cache begins anew.
+            if (_kept > Math.Max(Most, _live) + (Most / 4))
+            {
+                _read.Clear();
+                _kept = table.Bytes;
+            }
+
+            return _read[name] = table;
+        }
     }
 
     private Table? FindDefined(IRowReader rows, string name, long revision) =>
-        rows.Get(SystemTables.Tables, Encoding.UTF8.GetBytes(name), revision) is { } row ? Of(name, row) : null;
+        rows.Get(SystemTables.Tables, Encoding.UTF8.GetBytes(name), revision) is { } row ? Of(name, row, rows) : null;
 }

@@ -13,6 +13,9 @@ internal sealed record Table(string Name, TableDefinition Definition, long Revis
     /// <summary>The built-in table of opaque values.</summary>
     public static Table KeyValue { get; } = BuiltIn(TableNames.KeyValue);
 
+    /// <summary>What it takes of the budget of definitions; 0 for a table that nobody defined.</summary>
+    public long Bytes { get; init; }
+
     /// <summary>Whether the rows hold bytes of any kind, not JSON objects.</summary>
     public bool IsOpaque => Name == TableNames.KeyValue;
 

@@ -1,4 +1,3 @@
-using System.Text;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
@@ -32,8 +31,7 @@ internal sealed class TableListing : Lookup
     protected override Result Find(RequestContext request, IRowReader view, long revision)
     {
         var definitions = request.Node.Definitions;
-        var tables = view.Range(SystemTables.Tables, KeyRange.All, revision)
-            .Select(row => definitions.Of(Encoding.UTF8.GetString(row.Key.Span), row))
+        var tables = definitions.All(view, revision)
             .Where(static table => table.Name != TableNames.KeyValue)
             .Prepend(definitions.FindWhole(view, TableNames.KeyValue, revision)!);
         return new Result.TablesListed(view.Position.Revision, revision, [.. tables.Select(table => (table, SizeIn(view, table.Name)))]);

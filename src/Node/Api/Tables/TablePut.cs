@@ -1,4 +1,5 @@
 using System.Text;
+using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Leaderless;
 using RaftCluster.Node.Sites;
@@ -74,11 +75,22 @@ internal sealed class TablePut(string table, TableDefinition stated, bool isForc
 
         after = SharingChange.KeepRules(rows, found?.Definition, after);
         _endsSharing = found is { Definition.Sites.IsEmpty: false } && after.Sites.IsEmpty;
+        var stored = DefinitionWriter.Stored(after);
+        var growth = Definitions.BytesOf(table, stored.Length) - (found?.Bytes ?? 0);
+        var most = request.Node.Definitions.Most;
+        if (growth > 0 && !_endsSharing && when.Accepts(found?.Revision ?? 0)
+            && Definitions.BytesIn(rows) + growth > most)
+        {
+            return Plan.Refuse(new Problem(
+                ProblemCode.TooLarge,
+                $"the definitions of all tables would take more than {ByteSize.Show(most)}, which is 1/32 of the "
+                + "node's heap; nothing was done: drop tables, shorten defaults, or give the nodes more memory"));
+        }
+
         var define = new Transaction(
             [new TableRequirement(table, found?.Revision ?? 0)],
             Condition.From(SystemTables.Tables, _key, when) is { } condition ? [condition] : [],
-            [new Operation.Put(SystemTables.Tables, _key, DefinitionWriter.Stored(after), SystemTables.ContentType),
-                .. layout],
+            [new Operation.Put(SystemTables.Tables, _key, stored, SystemTables.ContentType), .. layout],
             [new Operation.Range(SystemTables.Tables, _key, (byte[])[.. _key, 0], Limit: 1, KeysOnly: true)]);
         if (after is { Leaderless: null, Sites.IsEmpty: true, Conflicts: ConflictRule.Merge })
         {

@@ -43,7 +43,7 @@ internal static class ConflictList
             length += VersionAnswers.LengthOf(page.Items[count++], shape);
         }
 
-        return VersionAnswers.EndAsync(call, Write, length);
+        return LongAnswer.EndAsync(call, Write, length);
 
         void Write(Utf8JsonWriter json)
         {

@@ -18,14 +18,8 @@ internal static class VersionAnswers
         }
 
         var shape = new RowShape(found.Table.Definition);
-        return EndAsync(call, json => Write(json, found.Row, shape), LengthOf(found.Row, shape));
+        return LongAnswer.EndAsync(call, json => Write(json, found.Row, shape), LengthOf(found.Row, shape));
     }
-
-    /// <summary>Ends an answer of about some length, which takes its room before it takes the memory.</summary>
-    public static ValueTask EndAsync(Call call, Action<Utf8JsonWriter> write, long length) =>
-        call.RefuseLongAnswer(length) is { } refusal
-            ? call.RefuseAsync(refusal)
-            : call.EndJsonAsync(write, (int)Math.Clamp(length, BytesBesideValue, 64 << 20));
 
     /// <summary>About how long a row's versions are in an answer. Defaults can make short ones long.</summary>
     public static long LengthOf(ShownConflict row, RowShape shape) =>

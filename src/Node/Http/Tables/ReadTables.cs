@@ -1,3 +1,4 @@
+using System.Text.Json;
 using RaftCluster.Node.Api;
 
 namespace RaftCluster.Node.Http;
@@ -21,7 +22,10 @@ internal static class ReadTables
     public static ValueTask ShowAsync(Call call, Result.TablesListed tables)
     {
         call.SetHeaders(StatusCodes.Status200OK, tables.Revision);
-        return call.EndJsonAsync(json =>
+        // What a table counts beside its text covers the numbers of its item.
+        return LongAnswer.EndAsync(call, Write, tables.Items.Sum(static item => item.Table.Bytes));
+
+        void Write(Utf8JsonWriter json)
         {
             json.WriteNumber("revision", tables.At);
             json.WriteStartArray("items");
@@ -31,6 +35,6 @@ internal static class ReadTables
             }
 
             json.WriteEndArray();
-        });
+        }
     }
 }
