@@ -144,7 +144,8 @@ internal sealed class HeardTables(LocalSite local)
         }
 
         var (order, isSame) = (theirs.Sharing.Edition.CompareTo(mine.Sharing.Edition), SitesDefinition.IsSameShape(mine, theirs));
-        var isContested = mine.Sites[0] != theirs.Sites[0] && (order > 0 ? mine.Sites[0] == own : theirs.Sites[0] == teller);
+        var isContested = mine.Sites[0] != theirs.Sites[0]
+            && (joins || (order > 0 ? mine.Sites[0] == own : theirs.Sites[0] == teller));
         var (older, newer) = order > 0 ? (mine, theirs) : (theirs, mine);
         if (!isSame
             && (order == 0 || isContested
@@ -161,7 +162,7 @@ internal sealed class HeardTables(LocalSite local)
         }
 
         // Who joins a table that others share leaves it to their owner.
-        if (order > 0 || (joins && isSame && mine.Sites[0] != theirs.Sites[0]))
+        if (order > 0 || (joins && mine.Sites[0] != theirs.Sites[0]))
         {
             return Take(theirs.Sites, theirs.Sharing.Edition);
         }

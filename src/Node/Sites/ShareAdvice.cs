@@ -14,11 +14,11 @@ internal static class ShareAdvice
 
     /// <summary>The other site goes on with a table that this one has left.</summary>
     public static string OfLeftHere(string table) =>
-        $"its {table} is a table that this site has stopped sharing. {Choice(table)}";
+        $"its {table} is a table that this site has stopped sharing. {ChoiceOfTwoAges(table)}";
 
     /// <summary>The other site has left the table here, and shares another one of that name.</summary>
     public static string OfLeftThere(string table) =>
-        $"it has stopped sharing the table {table} here, and its {table} is a later one. {Choice(table)}";
+        $"it has stopped sharing the table {table} here, and its {table} is a later one. {ChoiceOfTwoAges(table)}";
 
     /// <summary>Each of the two tables has been shared with others, and nothing connects them.</summary>
     public static string OfNamesake(string table) =>
@@ -39,6 +39,11 @@ internal static class ShareAdvice
 
     private static bool HasSums(TableDefinition table) =>
         MergeDefinition.RulesOf(table).Values.Contains(ColumnRule.Sum);
+
+    /// <summary>A site that has left a table takes it only under a new sharing.</summary>
+    private static string ChoiceOfTwoAges(string table) =>
+        $"{Choice(table)}. If the earlier table stays, also unshare it at its sites, drop it at all of them but one, "
+        + "and share it again there";
 
     /// <summary>Only the operator knows which table has the rows that count. The later one can be empty.</summary>
     private static string Choice(string table) =>

@@ -187,6 +187,46 @@ public sealed class SuccessorTests
     }
 
     [Fact]
+    public async Task Late_table_with_a_higher_edition_takes_no_follower_from_the_owner()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var ap = await StartAsync("ap");
+        await ShareOldAsync(Three, eu, us);
+        await MakeAnewAsync(ap, """{"sites":["ap","eu","us"]}""");
+        await ap.WriteAsync("PUT", Table, """{"maxRows":1}""");
+
+        await LinkAsync(us, ap);
+        await SaysAsync(ap, us, "the definitions differ");
+        await SaysAsync(us, ap, "has not joined the one here yet");
+        await MeetAsync(eu, us);
+        Assert.Equal(("eu us ap", "old"), (await SitesAsync(us), KeysOf(us)));
+
+        await ap.WriteAsync("PUT", Table, "{}");
+        await us.SeesAsync("new", "{}");
+        Assert.Equal("eu us ap", await SitesAsync(ap));
+    }
+
+    [Fact]
+    public async Task Old_table_stays_if_its_site_shares_it_again()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareOldAsync(Two, eu, us);
+        await PartAsync(eu, us);
+        await DropAsync(eu);
+        await MakeAnewAsync(eu, Two);
+        await LinkAsync(eu, us);
+        await SaysAsync(us, eu, "If the earlier table stays");
+
+        await DropAsync(eu);
+        await us.WriteAsync("PUT", Table, Unshared);
+        await us.WriteAsync("PUT", Table, """{"sites":["us","eu"]}""");
+        await MeetAsync(us, eu);
+        Assert.Equal(("old", "old"), (KeysOf(eu), KeysOf(us)));
+    }
+
+    [Fact]
     public async Task Sites_that_begin_at_once_agree_on_all_sites_that_they_named()
     {
         await using var eu = await StartAsync("eu");
