@@ -36,9 +36,11 @@ internal sealed class HeardTables(LocalSite local)
             var known = TableNames.IsValid(told.Name)
                 ? local.FindTable(told.Name)
                 : throw new LinkFault(LinkReason.Malformed, $"it shares '{told.Name}', which is no name of a table");
+            var isFollowed = copy is { Here: not 0 } && copy.Here == known?.Definition.Sharing.Base;
             try
             {
                 var theirs = Read(told, own, site);
+                isFollowed &= copy?.There == theirs.Sharing.Base;
                 if (known?.Definition.Sites.IsEmpty != false && copy?.There == theirs.Sharing.Base)
                 {
                     // This site has ended the sharing, and the other one has yet to hear of that.
@@ -51,7 +53,6 @@ internal sealed class HeardTables(LocalSite local)
                     continue;
                 }
 
-                var isFollowed = copy?.There == theirs.Sharing.Base && copy.Here == known?.Definition.Sharing.Base;
                 var (apart, joins) =
                     isFollowed ? default : _lineages.Check(told, theirs, known?.Definition, copy, site);
                 if (apart is not null)
@@ -77,7 +78,7 @@ internal sealed class HeardTables(LocalSite local)
                     tables.Add(linked);
                 }
             }
-            catch (LinkFault fault) when (fault.Reason is LinkReason.Definition or LinkReason.Version && (copy is null || copy.Here != known?.Definition.Sharing.Base))
+            catch (LinkFault fault) when (fault.Reason is LinkReason.Definition or LinkReason.Version && !isFollowed)
             {
                 problem ??= fault;
             }

@@ -227,6 +227,29 @@ public sealed class SuccessorTests
     }
 
     [Fact]
+    public async Task Table_that_only_the_other_site_shares_anew_stops_no_other_one()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await eu.WriteAsync("PUT", "/v1/tables/u", Two);
+        await ShareOldAsync(Two, eu, us);
+        await CutAsync(eu, us);
+        await us.WaitsAsync("other-site", "");
+        await eu.WriteAsync("PUT", "/v1/sites/us", UrlsOf(us));
+        await eu.WriteAsync("PUT", "/v1/tables/u", Unshared);
+        await us.SetAsync("first", "{}");
+        await eu.SeesAsync("first", "{}");
+        await PartAsync(eu, us);
+        await us.WriteAsync("PUT", "/v1/tables/u", Unshared);
+        await us.WriteAsync("PUT", "/v1/tables/u", Two);
+
+        await LinkAsync(eu, us);
+        await SaysAsync(eu, us, "here is not shared");
+        await MeetAsync(us, eu);
+        Assert.Equal("first old", KeysOf(eu));
+    }
+
+    [Fact]
     public async Task Sites_that_begin_at_once_agree_on_all_sites_that_they_named()
     {
         await using var eu = await StartAsync("eu");
