@@ -9,6 +9,9 @@ internal sealed class HeardLineages(LocalSite local)
     /// <summary>Each page has all tables, and most of them are as they were.</summary>
     private readonly Dictionary<string, (long Revision, ToldTable Told)> _noted = new(StringComparer.Ordinal);
 
+    /// <summary>Has the next page look at all tables again.</summary>
+    public void Forget() => _noted.Clear();
+
     /// <summary>Checks a table that is not followed yet.</summary>
     /// <param name="told">What the other site says of it.</param>
     /// <param name="theirs">Its definition there.</param>

@@ -28,6 +28,14 @@ internal sealed class HeardTables(LocalSite local)
     /// <exception cref="LinkFault">A table that is followed differs. Nothing may be taken then, since its changes would be skipped.</exception>
     public async Task<(List<LinkedTable> Tables, LinkFault? Problem)> DefineAsync(OwnSite own, SiteRow site, PageHead head, CancellationToken stop)
     {
+        if (_read.Count > head.Tables.Length)
+        {
+            // The definitions of tables that are no longer told would add up.
+            _read.Clear();
+            _agreed.Clear();
+            _lineages.Forget();
+        }
+
         var (tables, problem) = (new List<LinkedTable>(), (LinkFault?)null);
         var copies = site.Copied.ToDictionary(static copy => copy.Table, StringComparer.Ordinal);
         foreach (var told in head.Tables)
