@@ -79,9 +79,12 @@ internal sealed class BodyRoom(long most, TimeSpan longestStall, BodyRoom? whole
     public bool TryTakeToParse(HttpContext http, ReadOnlySpan<byte> json)
     {
         var tokens = json.Length <= Block ? 0L : json.Count((byte)',') + json.Count((byte)':') + json.Count((byte)'[');
-        var bytes = Math.Min(tokens * PerToken, (most / 8 * 3) - json.Length);
-        return bytes <= Short || Share.Of(PartOf(http), http).TryGrowTo(bytes);
+        return TryTakeBeside(http, Math.Min(tokens * PerToken, (most / 8 * 3) - json.Length));
     }
+
+    /// <summary>Takes room for what a request makes of its body, until the request ends.</summary>
+    public bool TryTakeBeside(HttpContext http, long bytes) =>
+        bytes <= Short || Share.Of(PartOf(http), http).TryGrowTo(Math.Min(bytes, most / 8 * 3));
 
     /// <summary>Gives it back.</summary>
     public void Return(long bytes)

@@ -82,6 +82,10 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
         static column => column.Name, static column => new ColumnForm(column.Merge, column.Earlier),
         StringComparer.Ordinal);
 
+    /// <summary>The most bytes that defaults add to a row.</summary>
+    public long BytesOfDefaults => IsFree ? 0 : Columns.Sum(static column =>
+        (long)Math.Max((column.Default as ColumnDefault.Constant)?.Json.Length ?? 0, column.Earlier?.Length ?? 0));
+
     /// <summary>The place of a column; negative when there is none of this name.</summary>
     public int PlaceOf(string column) => _places.TryGetValue(column, out var at) ? at : -1;
 

@@ -54,6 +54,28 @@ public sealed class MemoryRoomTests
         Assert.Equal((413, "too-large"), (refused.Status, refused.Code));
     }
 
+    [Theory]
+    [InlineData("PUT", "/v1/tables/t/rows/k", "{}")]
+    [InlineData("PATCH", "/v1/tables/t/rows/k", """[{"op":"add","column":"n","by":1}]""")]
+    [InlineData("POST", "/v1/txn", """{"then":[{"op":"add","table":"t","key":"k","column":"n"}]}""")]
+    public async Task Long_defaults_without_a_leader_take_the_room_of_bodies(string verb, string target, string body)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await node.SendAsync("PUT", "/v1/tables/t", $$"""
+            {"leaderless":{},"conflicts":"merge","columns":[
+              {"name":"n","type":"number","merge":"sum","default":0},
+              {"name":"s","type":"string","default":"{{_long}}"}]}
+            """);
+        var room = ((HttpServices)node.Services).Bodies;
+        await Eventually.HoldsAsync("the definition's room is back", () => room.Taken == 0);
+        Assert.True(room.TryTake(BodyRoom.OfNode / 4 * 3));
+        Assert.Equal("overloaded", (await node.SendAsync(verb, target, body, "Content-Type: application/json")).Code);
+
+        room.Return(BodyRoom.OfNode / 4 * 3);
+        var written = await node.SendAsync(verb, target, body, "Content-Type: application/json");
+        Assert.True(written.Status is 200 or 201, written.Text);
+    }
+
     [Fact]
     public async Task Long_bodies_are_refused_while_others_take_the_room()
     {

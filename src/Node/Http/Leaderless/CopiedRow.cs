@@ -44,6 +44,7 @@ internal static class CopiedRow
         if (problem is null)
         {
             (problem, request) = await JsonRequest.ReadAsync(call, call.Api.Options.MaxValue, JsonRequest.Types);
+            problem ??= RequestBody.TakeRoomForDefaults(call, table);
         }
 
         using (request)
@@ -91,6 +92,7 @@ internal static class CopiedRow
         {
             (problem, request) = await JsonRequest.ReadAsync(
                 call, call.Api.Options.MaxValue, JsonRequest.PatchTypes, mustState: true);
+            problem ??= RequestBody.TakeRoomForDefaults(call, table);
         }
 
         using (request)

@@ -1,6 +1,7 @@
 using System.Buffers;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Connections;
+using RaftCluster.Node.Tables;
 using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Http;
@@ -61,6 +62,11 @@ internal static class RequestBody
         body = text.Length == body.Length ? body : text.ToArray();
         return call.Api.Bodies.TryTakeToParse(call.Http, body) ? (null, body) : (NoRoom(), []);
     }
+
+    /// <summary>Counts a table's defaults as part of the body: they make a short write as long as they are.</summary>
+    /// <returns>The refusal when there is no room; otherwise null.</returns>
+    public static Problem? TakeRoomForDefaults(Call call, Table table) =>
+        call.Api.Bodies.TryTakeBeside(call.Http, table.Definition.BytesOfDefaults) ? null : NoRoom();
 
     private static Problem NoRoom() =>
         new(ProblemCode.Overloaded,

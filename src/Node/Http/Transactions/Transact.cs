@@ -3,6 +3,7 @@ using RaftCluster.Node.Api;
 using RaftCluster.Node.Connections;
 using RaftCluster.Node.Http.Leaderless;
 using RaftCluster.Node.Http.Sites;
+using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Transactions;
@@ -37,7 +38,7 @@ internal static class Transact
             await (problem is not null ? call.RefuseAsync(problem)
                 : TransactionQuery.IsOne(call, input!) ? TransactionRead.AnswerAsync(call, input!, request!.Body)
                 : CopyTransaction.TableOf(call, input!) is { } table
-                    ? CopyTransaction.RunAsync(call, table, input!, request!.Body, CopyParameters.IsRepeated(call))
+                    ? AddAsync(call, table, input!, request!.Body)
                 : HomeRequest.TransactAsync(call, input!, request!.Body));
         }
     }
@@ -130,4 +131,9 @@ internal static class Transact
             await Task.Yield();
         }
     }
+
+    private static ValueTask AddAsync(Call call, Table table, TransactionInput input, byte[] body) =>
+        RequestBody.TakeRoomForDefaults(call, table) is { } problem
+            ? call.RefuseAsync(problem)
+            : CopyTransaction.RunAsync(call, table, input, body, CopyParameters.IsRepeated(call));
 }
