@@ -39,6 +39,11 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
         }
 
         var sums = wanted.Steps?.Select(step => Take(edit, step)).ToList();
+        if (edit.HasOverflowed)
+        {
+            return new Stamped(new RowOutcome.SumTooLong());
+        }
+
         var before = row.IsThere ? MergedCopy.VersionOf(row) : null;
         var written = edit.End(write.HeadAfter(before, stamp).Encode(), wanted.MayBranch);
         if (written.ItemCount > Math.Max(write.MostItems, row.IsThere ? row.ItemCount : 0))

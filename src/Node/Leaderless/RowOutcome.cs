@@ -96,6 +96,9 @@ internal abstract record RowOutcome
     /// <param name="Of">How many there are.</param>
     public sealed record OtherCopies(int Of) : RowOutcome;
 
+    /// <summary>A sum would have too many digits. Nothing was done.</summary>
+    public sealed record SumTooLong : RowOutcome;
+
     /// <summary>The row's record would pass its limits. Nothing was done.</summary>
     public sealed record TooLarge : RowOutcome;
 

@@ -9,15 +9,15 @@ namespace RaftCluster.Node.Tables;
 /// <summary>
 /// What JSON must be beyond its grammar to be kept: every reader of it has to see the same thing. So a member that is
 /// there twice is refused, of which some take the first and some the last; half of a surrogate pair, which is no text;
-/// a number that some could not hold or would need a page for; and nesting that some would not follow.
+/// a number that is longer than any sum; and nesting that some would not follow.
 /// </summary>
 internal static class StrictJson
 {
     /// <summary>How deep objects and arrays may nest: well within the 64 that most parsers follow, with room for what a row stands in.</summary>
     public const int MaximumDepth = 48;
 
-    /// <summary>The most characters a number may have.</summary>
-    public const int LongestNumber = 128;
+    /// <summary>The most characters a number may have: those of the longest sum, with its sign and point.</summary>
+    public const int LongestNumber = 2002;
 
     /// <summary>The largest exponent, and with a minus the smallest.</summary>
     public const int LargestExponent = 400;

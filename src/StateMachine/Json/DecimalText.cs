@@ -93,11 +93,12 @@ internal readonly struct DecimalText
     /// <summary>Adds, keeping the longer fraction.</summary>
     /// <param name="other">What is added.</param>
     /// <param name="sum">The sum, without an exponent.</param>
+    /// <param name="mostWhole">The most digits before the point.</param>
     /// <returns>False when one of the three is beyond the limit.</returns>
-    public bool TryAdd(in DecimalText other, out byte[] sum)
+    public bool TryAdd(in DecimalText other, out byte[] sum, int mostWhole = MaximumDigits)
     {
         sum = [];
-        if (!IsWithinLimit() || !other.IsWithinLimit())
+        if (!IsWithin(mostWhole) || !other.IsWithin(mostWhole))
         {
             return false;
         }
@@ -105,7 +106,7 @@ internal readonly struct DecimalText
         var scale = (int)Math.Max(0, Math.Max(Scale, other.Scale));
         var whole = Whole(scale) + other.Whole(scale);
         var digits = BigInteger.Abs(whole).ToString(NumberFormatInfo.InvariantInfo).PadLeft(scale + 1, '0');
-        if (digits.Length - scale > MaximumDigits)
+        if (digits.Length - scale > mostWhole)
         {
             return false;
         }
@@ -160,7 +161,7 @@ internal readonly struct DecimalText
 
     private int Sign() => _digits.Length == 0 ? 0 : _negative ? -1 : 1;
 
-    private bool IsWithinLimit() => Magnitude <= MaximumDigits && Scale <= MaximumDigits;
+    private bool IsWithin(int mostWhole) => Magnitude <= mostWhole && Scale <= MaximumDigits;
 
     /// <summary>The number times ten to the power of a scale, which is not below its own.</summary>
     private BigInteger Whole(int scale)

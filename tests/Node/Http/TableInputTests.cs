@@ -4,7 +4,7 @@ namespace RaftCluster.Tests.Node.Http;
 public sealed class TableInputTests
 {
     private static readonly string _deep = string.Concat(Enumerable.Repeat("[", 60)) + string.Concat(Enumerable.Repeat("]", 60));
-    private static readonly string _long = new('9', 129);
+    private static readonly string _long = new('9', 2003);
 
     /// <summary>verb, target, body, field</summary>
     public static TheoryData<string, string, string, string> Malformed => new()

@@ -77,6 +77,8 @@ internal static class CopyRefusals
             + $"nothing was done. "
             + "Spread them over more rows, or give the nodes more memory",
             "body"),
+        RowOutcome.SumTooLong => new Problem(
+            ProblemCode.Conflict, "a sum would have more than 1,000 digits before the point; nothing was done"),
         RowOutcome.TooLarge => new Problem(
             ProblemCode.TooLarge,
             $"all versions of a row together may have {CopyRecord.MostBytes} bytes, and a merged row {CopyRecord.MostColumns} columns with names of "

@@ -64,7 +64,10 @@ internal abstract record MergedColumn
     /// <param name="Parts">By origin: the number of its last write of it, and the part.</param>
     public sealed record Sum(ImmutableSortedDictionary<ulong, (long Number, string Part)> Parts) : MergedColumn
     {
-        public override ReadOnlyMemory<byte>? Value => Total();
+        /// <summary>Parts may be longer than their sum. No number of writes fills the further digits.</summary>
+        private const int MostWholeOfPart = DecimalText.MaximumDigits + 30;
+
+        public override ReadOnlyMemory<byte>? Value => this.Show();
 
         internal override int Rank => 1;
 
@@ -91,11 +94,16 @@ internal abstract record MergedColumn
             return new Sum(parts);
         }
 
-        private byte[] Total() => Parts.Values.Aggregate("0"u8.ToArray(), static (sum, part) => Add(sum, Encoding.ASCII.GetBytes(part.Part)));
+        /// <summary>All parts together, which may have more digits than a row shows.</summary>
+        public byte[] Total() => Parts.Values.Aggregate(
+            "0"u8.ToArray(), static (sum, part) => Add(sum, Encoding.ASCII.GetBytes(part.Part)));
 
-        /// <summary>A sum beyond a thousand digits stays what it was: nothing that is applied may fail.</summary>
+        /// <summary>What has too many digits even for a part adds nothing: nothing that is applied may fail.</summary>
         public static byte[] Add(ReadOnlySpan<byte> one, ReadOnlySpan<byte> other) =>
-            DecimalText.TryParse(one, out var left) && DecimalText.TryParse(other, out var right) && left.TryAdd(right, out var sum) ? sum : one.ToArray();
+            DecimalText.TryParse(one, out var left) && DecimalText.TryParse(other, out var right)
+            && left.TryAdd(right, out var sum, MostWholeOfPart)
+                ? sum
+                : one.ToArray();
 
         public static byte[] Negative(ReadOnlySpan<byte> number) =>
             number[0] == '-' ? number[1..].ToArray() : [(byte)'-', .. number];

@@ -46,6 +46,9 @@ public sealed class MergedEdit
     /// </summary>
     public bool AssignsSums { get; init; }
 
+    /// <summary>Whether <see cref="Add"/> has given a sum more digits than a row shows.</summary>
+    public bool HasOverflowed { get; private set; }
+
     /// <summary>Writes the whole row.</summary>
     /// <param name="json">The row, a JSON object.</param>
     /// <param name="read">What its writer was shown, if that <see cref="ReadContext.Fits"/>; null for the row as it is
@@ -84,7 +87,8 @@ public sealed class MergedEdit
             switch (RuleOf(name).For(value))
             {
                 case ColumnRule.Sum:
-                    _columns[name] = SumOf(name).From(JsonIdentity.BytesOf(value));
+                    _columns[name] = SumOf(name).From(JsonIdentity.BytesOf(value))
+                        .SpelledAs(JsonIdentity.BytesOf(value), _stamp);
                     break;
                 case ColumnRule.Newest when isFirst:
                     _columns[name] = new MergedColumn.Latest(
@@ -126,8 +130,13 @@ public sealed class MergedEdit
 
     /// <summary>Adds to a sum.</summary>
     /// <returns>The sum with it.</returns>
-    public ReadOnlyMemory<byte> Add(string column, ReadOnlySpan<byte> amount) =>
-        (_columns[column] = SumOf(column).Plus(amount, _stamp)).Value!.Value;
+    public ReadOnlyMemory<byte> Add(string column, ReadOnlySpan<byte> amount)
+    {
+        var sum = SumOf(column).Plus(amount, _stamp);
+        HasOverflowed |= !SumParts.Takes(sum.Total());
+        _columns[column] = sum;
+        return sum.Show();
+    }
 
     /// <summary>Adds an element to a set. It stays if somebody who has not seen this write removes it.</summary>
     public void AddElement(string column, ReadOnlyMemory<byte> element) =>
@@ -151,6 +160,11 @@ public sealed class MergedEdit
         if (mayBranch || _row.IsBranched)
         {
             return MergedRow.Of(seen, _write, [new Branch(_stamp, head, _seen, _columns.ToImmutable())], _row.Sums);
+        }
+
+        foreach (var (name, column) in _columns.Where(static column => column.Value is MergedColumn.Sum).ToList())
+        {
+            _columns[name] = ((MergedColumn.Sum)column).WithoutScale();
         }
 
         // Without branches a column that is only left out would come back with the next merge.
@@ -302,15 +316,16 @@ public sealed class MergedEdit
     private void SetSum(string name, ReadOnlySpan<byte> value, ReadContext? read)
     {
         var sum = SumOf(name);
+        var isCurrent = read is null || read.SumOf(name).SequenceEqual(sum.Show().Span);
         var change = MergedColumn.Sum.Add(
-            value, MergedColumn.Sum.Negative(read is null ? sum.Value!.Value.Span : read.SumOf(name)));
+            value, MergedColumn.Sum.Negative(isCurrent ? sum.Total() : read!.SumOf(name)));
         var isChanged = SumParts.Takes(value) && change.AsSpan().ContainsAnyInRange((byte)'1', (byte)'9');
         if (isChanged)
         {
             sum = AssignsSums ? sum.Assigned(value, _seen, _stamp) : sum.Plus(change, _stamp);
         }
 
-        _columns[name] = sum;
+        _columns[name] = sum.SpelledAs(value, _stamp);
     }
 
     private void SetItems(string name, JsonElement value, ReadContext? read)

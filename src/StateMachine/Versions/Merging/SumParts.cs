@@ -8,10 +8,12 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// <summary>
 /// Changes a sum. It has three kinds of parts: all that one writer has added, what was taken back of that, and a base.
 /// Writers who take back the same, or start from the same base, write the same part, so it counts once.
+/// In a row with branches a further part may be a zero, which tells how many digits after the point the sum shows.
 /// </summary>
 public static class SumParts
 {
     private const ulong BaseOrigin = 0;
+    private const ulong ScaleOrigin = 1UL << 63;
     private const long OfDefault = 1;
 
     /// <summary>How many bits of a base's number tell writers with equal times apart.</summary>
@@ -22,6 +24,39 @@ public static class SumParts
     /// <summary>Whether a number has few enough digits to be added.</summary>
     public static bool Takes(ReadOnlySpan<byte> number) =>
         DecimalText.TryParse(number, out var read) && read.TryAdd(DecimalText.Zero, out _);
+
+    /// <summary>
+    /// The sum as a row shows it. Nobody can refuse a merge, so a total with too many digits shows as the limit.
+    /// </summary>
+    internal static ReadOnlyMemory<byte> Show(this Sum sum)
+    {
+        var total = sum.Total();
+        var fraction = FractionOf(total);
+        var point = fraction == 0 ? total.Length : total.Length - fraction - 1;
+        var sign = total[0] == '-' ? "-" : "";
+        if (point - sign.Length > DecimalText.MaximumDigits)
+        {
+            return Encoding.ASCII.GetBytes(sign + new string('9', DecimalText.MaximumDigits));
+        }
+
+        if (fraction > 0 && sum.Scale() is { } scale)
+        {
+            fraction = Math.Max(scale, total.AsSpan(point + 1).TrimEnd((byte)'0').Length);
+        }
+
+        return total.AsMemory(0, fraction == 0 ? point : point + 1 + fraction);
+    }
+
+    /// <summary>The sum without the zeros at its end that a value lacks, which earlier parts would leave.</summary>
+    internal static Sum SpelledAs(this Sum sum, ReadOnlySpan<byte> value, in Stamp stamp)
+    {
+        var scale = ScaleOf(value);
+        var isSpelled = sum.Scale() is { } known ? known == scale : FractionOf(sum.Total()) <= scale;
+        return isSpelled ? sum : sum.WithScale(scale, stamp);
+    }
+
+    /// <summary>The sum as 0.2.0 shows it too.</summary>
+    internal static Sum WithoutScale(this Sum sum) => new(sum.Parts.Remove(ScaleOrigin));
 
     /// <summary>The newest of each part.</summary>
     internal static Sum Join(Sum one, Sum other)
@@ -46,6 +81,7 @@ public static class SumParts
     internal static Sum Plus(this Sum sum, ReadOnlySpan<byte> amount, in Stamp stamp)
     {
         var part = Encoding.ASCII.GetBytes(sum.Parts.TryGetValue(stamp.Origin, out var known) ? known.Part : "0");
+        sum = sum.Scale() is { } scale && ScaleOf(amount) > scale ? sum.WithScale(ScaleOf(amount), stamp) : sum;
         return new Sum(
             sum.Parts.SetItem(stamp.Origin, (stamp.Number, Encoding.ASCII.GetString(Sum.Add(part, amount)))));
     }
@@ -69,7 +105,22 @@ public static class SumParts
     /// The sum at a value. Of writers who do this at once the latest counts, and what others add meanwhile stays.
     /// </summary>
     internal static Sum Assigned(this Sum sum, ReadOnlySpan<byte> value, Seen writers, in Stamp stamp) =>
-        sum.Cleared(writers).WithBase((stamp.Time << WriterBits) | (long)(stamp.Origin % (1 << WriterBits)), value);
+        sum.Cleared(writers).WithBase(NumberOf(stamp), value);
+
+    private static long NumberOf(in Stamp stamp) =>
+        (stamp.Time << WriterBits) | (long)(stamp.Origin % (1 << WriterBits));
+
+    /// <summary>How many digits follow the point in a number without an exponent.</summary>
+    private static int FractionOf(ReadOnlySpan<byte> number) =>
+        number.IndexOf((byte)'.') is >= 0 and var point ? number.Length - point - 1 : 0;
+
+    private static int ScaleOf(ReadOnlySpan<byte> number) => FractionOf(Sum.Add("0"u8, number));
+
+    private static int? Scale(this Sum sum) =>
+        sum.Parts.TryGetValue(ScaleOrigin, out var zero) ? ScaleOf(Encoding.ASCII.GetBytes(zero.Part)) : null;
+
+    private static Sum WithScale(this Sum sum, int scale, in Stamp stamp) =>
+        new(sum.Parts.SetItem(ScaleOrigin, (NumberOf(stamp), scale == 0 ? "0" : "0." + new string('0', scale))));
 
     private static Sum WithBase(this Sum sum, long number, ReadOnlySpan<byte> value) => new(sum.Parts.SetItem(
         BaseOrigin,
