@@ -226,7 +226,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             : $"{Place(stop.Row)} was not written, and ended it; {others} {NextStep(failure)}";
     }
 
-    private static string NextStep(Exception failure) => failure switch
+    private string NextStep(Exception failure) => failure switch
     {
         RaftClusterException { Code: "quota-exceeded" } =>
             "Raise the quota first, with 'raftctl table create TABLE --or-change' and --max-rows or --max-bytes. Then "
@@ -235,6 +235,11 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         RaftClusterException { Code: "table-absent" } =>
             "Make the table first, with 'raftctl table create'. Then run it again.",
         RaftClusterException { Code: "unauthenticated" } => "Run it again with a token that the nodes know.",
+        RaftClusterException { Code: "too-large" } when plan.HasColumns
+            && failure.Message.Contains("(--max-value)", StringComparison.Ordinal) =>
+            "A listed row also has the columns that were added after it was written, so it can be longer than a node "
+            + "takes. Raise --max-value on the nodes, or take those columns out of the file and the table, and add "
+            + "them afterwards. --skip-refused names such rows, and goes on without them.",
         _ when failure is InvalidDataException || IsOwnFault(failure) =>
             "--skip-refused names such rows, and goes on without them.",
         _ => "Run again, it writes them all.",

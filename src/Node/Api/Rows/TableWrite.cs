@@ -56,5 +56,9 @@ internal abstract class TableWrite(string table) : Write
     public static Problem? CheckLength(RequestContext request, byte[] value) =>
         value.Length <= request.Node.Options.MaxValue
         ? null
-        : new Problem(ProblemCode.TooLarge, $"the row has more than {request.Node.Options.MaxValue} bytes", "body");
+        : new Problem(
+            ProblemCode.TooLarge,
+            $"the row has more than {request.Node.Options.MaxValue} bytes (--max-value): with all of its columns and "
+            + $"their defaults it has {value.Length}",
+            "body");
 }

@@ -32,13 +32,13 @@ internal static class RequestBody
 
         if (call.Request.ContentLength > most)
         {
-            return (TooLarge(most), default);
+            return (TooLarge(call, most), default);
         }
 
         var (receipt, body) = await call.Api.Bodies.ReceiveAsync(call.Http, most, call.Aborted);
         return (receipt switch
         {
-            Receipt.TooLong => TooLarge(most),
+            Receipt.TooLong => TooLarge(call, most),
             Receipt.NoRoom => NoRoom(),
             Receipt.Stalled => Stalled(call.Api.Bodies.LongestStall),
             _ => null,
@@ -81,6 +81,8 @@ internal static class RequestBody
             Retryable = true,
         };
 
-    private static Problem TooLarge(int most) =>
-        new(ProblemCode.TooLarge, $"the body has more than {most} bytes", "body");
+    private static Problem TooLarge(Call call, int most) => new(
+        ProblemCode.TooLarge,
+        $"the body has more than {most} bytes{(most == call.Api.Options.MaxValue ? " (--max-value)" : "")}",
+        "body");
 }
