@@ -59,7 +59,9 @@ public static class ExitCodes
         (OutcomeUnknown, "the outcome of the write is unknown; it is safe to repeat the command with its --idempotency-key"),
         (Refused, "the cluster refused the request"),
         (Local, "there is a problem on this machine: a file, a folder, a port, a node that does not start"),
-        (ReplicasDiffer, "nodes at the same revision hold different data, or sites differ or were not wholly compared"),
+        (ReplicasDiffer,
+            "nodes at the same revision hold different data, copies or sites differ, "
+            + "or sites were not wholly compared"),
         (NotOnEveryDisk, "the write is applied, but not on every voter's disk yet (--durability all)"),
         (Internal, "raftctl itself failed"),
         (NotAcquired, "another owner holds the lock, and the wait is over"),

@@ -9,13 +9,24 @@ namespace RaftCluster.Cli;
 /// <summary><c>raftctl table copies</c> and <c>compare</c>: what each node has of a table without a leader.</summary>
 internal static class CopiesCommand
 {
+    /// <summary>How long writes that are on their way get to reach the copies.</summary>
+    private static readonly TimeSpan _settling = TimeSpan.FromSeconds(2);
+
     internal static Command Show(Terminal terminal, GlobalOptions globals)
     {
         var name = Name();
         var command = new Command("copies", "Shows what each node has of a table without a leader.") { name };
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
-            var copies = await client.Tables.GetCopiesAsync(context.Parsed.GetRequiredValue(name), context.Cancellation);
+            var table = context.Parsed.GetRequiredValue(name);
+            var first = await client.Tables.GetCopiesAsync(table, context.Cancellation);
+            var copies = first;
+            if (Differ(first.Copies, static copy => copy.Hash))
+            {
+                await Task.Delay(_settling, terminal.Time, context.Cancellation);
+                copies = await client.Tables.GetCopiesAsync(table, context.Cancellation);
+            }
+
             var list = new ListOutput(context, "replicas", "node", "replica");
             foreach (var copy in copies.Copies)
             {
@@ -30,7 +41,8 @@ internal static class CopiesCommand
             }
 
             list.End();
-            return copies.Copies.All(copy => copy.Answers) ? ExitCodes.Ok : ExitCodes.Unavailable;
+            var code = await JudgeAsync(terminal, table, first.Copies, copies.Copies);
+            return copies.Copies.All(copy => copy.Answers) ? code : ExitCodes.Unavailable;
         }));
         return command;
     }
@@ -120,6 +132,34 @@ internal static class CopiesCommand
 
         return found => changes.Aggregate(found, static (options, change) => change(options));
     }
+
+    /// <summary>Says that copies differ. It is a failure only if neither writes nor a sweep can explain it.</summary>
+    private static async Task<int> JudgeAsync(
+        Terminal terminal, string table, IReadOnlyList<TableCopy> before, IReadOnlyList<TableCopy> now)
+    {
+        if (!Differ(now, static copy => copy.Hash))
+        {
+            return ExitCodes.Ok;
+        }
+
+        var (code, why) = (ExitCodes.ReplicasDiffer, "and none of them is changing");
+        if (!before.Select(static copy => copy.Hash).SequenceEqual(now.Select(static copy => copy.Hash)))
+        {
+            (code, why) = (ExitCodes.Ok, "but they are changing, so writes on their way may be the cause");
+        }
+        else if (!Differ(now, static copy => copy.Rows) && Differ(now, static copy => copy.Deleted))
+        {
+            (code, why) = (ExitCodes.Ok, "but removed rows that only some remember may be the cause");
+        }
+
+        await terminal.Error.WriteLineAsync(
+            $"The copies differ, {why}. 'raftctl table compare {table}' finds and repairs what a copy lacks.");
+        return code;
+    }
+
+    /// <summary>Whether the copies that answer differ in something. The members of a placed table always do.</summary>
+    private static bool Differ<T>(IReadOnlyList<TableCopy> copies, Func<TableCopy, T> part) =>
+        copies.Where(static copy => copy is { Answers: true, Strays: null }).DistinctBy(part).Count() > 1;
 
     private static string Say(TableCopy copy) => copy.Answers
         ? string.Create(
