@@ -84,7 +84,7 @@ internal sealed class LeaderlessRows(CopyParts parts, Quorums quorums, Transitio
 
         var live = ShownRow.Live(row, parts.Clock.Now).Count;
         if ((parts.RefuseDropped(table)
-            ?? (gathered.IsEnough || write.MayBeBlind(gathered.Quorum) ? null : TooFew(gathered))
+            ?? (write.MayBeBlind(gathered.Quorum) ? null : TooFewToWrite(gathered, options))
             ?? Refuse(write, row, live)) is { } refusal)
         {
             return parts.Measures.Count(refusal);
@@ -112,7 +112,7 @@ internal sealed class LeaderlessRows(CopyParts parts, Quorums quorums, Transitio
 
         var stamped = table.Definition.Conflicts == ConflictRule.Newest
             ? write.Replace(row, copy.Origin, parts.Gossip.Facts.Floor)
-            : await AddVersionAsync(copy, place, gathered, row, write).ConfigureAwait(false);
+            : await AddVersionAsync(copy, place, gathered, row, write, options).ConfigureAwait(false);
         if (stamped.Refusal is not null)
         {
             return parts.Measures.Count(stamped.Refusal);
@@ -157,7 +157,7 @@ internal sealed class LeaderlessRows(CopyParts parts, Quorums quorums, Transitio
         }
 
         var (row, now) = (parts.Measures.Read(gathered.Merged), parts.Clock.Now);
-        if ((parts.RefuseDropped(table) ?? TooFew(gathered)) is { } refusal)
+        if ((parts.RefuseDropped(table) ?? TooFewToWrite(gathered, options)) is { } refusal)
         {
             return parts.Measures.Count(refusal);
         }
@@ -179,6 +179,10 @@ internal sealed class LeaderlessRows(CopyParts parts, Quorums quorums, Transitio
 
     private static RowOutcome.TooFewCopies? TooFew(QuorumRecords gathered) =>
         gathered.IsEnough ? null : TooFew(gathered.Answered, gathered.Quorum);
+
+    /// <summary>A write asks no more than a majority at first, but it needs as many copies as its w says.</summary>
+    private static RowOutcome.TooFewCopies? TooFewToWrite(QuorumRecords gathered, RowOptions options) =>
+        gathered.IsEnough ? null : TooFew(gathered.Answered, options.QuorumOf(gathered.Quorum.All, isWrite: true));
 
     private static RowOutcome.TooFewCopies TooFew(int answered, Quorum quorum) =>
         new(answered, quorum.Needed, quorum.All.Copies);
@@ -301,9 +305,11 @@ internal sealed class LeaderlessRows(CopyParts parts, Quorums quorums, Transitio
     /// Stamps a write with this copy's id, and has it on this disk before others hear of it: a stamp says that all earlier writes of the row
     /// with that id were seen. A learner keeps the rows that it writes for the same reason.
     /// </summary>
-    private async ValueTask<Stamped> AddVersionAsync(LocalCopy copy, byte[] place, QuorumRecords gathered, RowVersions known, VersionedWrite write)
+    private async ValueTask<Stamped> AddVersionAsync(
+        LocalCopy copy, byte[] place, QuorumRecords gathered, RowVersions known, VersionedWrite write,
+        RowOptions options)
     {
-        var stamped = new Stamped(new RowOutcome.TooFewCopies(0, gathered.Quorum.Needed, gathered.Quorum.All.Copies));
+        var stamped = new Stamped(TooFew(0, options.QuorumOf(gathered.Quorum.All, isWrite: true)));
         var told = write.Read is null || known.Merged is null ? gathered.Merged : CopyRecord.Encode(known);
         await copy.WriteAsync([new CopyWrite(place, kept =>
         {

@@ -32,6 +32,18 @@ public sealed class LeaderlessRowsTests
     }
 
     [Fact]
+    public async Task Refusal_of_a_write_to_all_says_that_all_are_needed()
+    {
+        await using var copies = TestCopies.Start(3);
+        var all = new RowOptions(W: RowOptions.All);
+        await copies[1].PutAsync("42", "0", all);
+        copies[3].IsAway = true;
+
+        Assert.Equal(new RowOutcome.TooFewCopies(1, 3, 3), await copies[3].PutAsync("42", "1", all));
+        Assert.Equal(new RowOutcome.TooFewCopies(1, 3, 3), await copies[3].MoveExpiryAsync("42", 1000, all));
+    }
+
+    [Fact]
     public async Task With_w_1_both_sides_of_a_partition_go_on_and_the_later_write_stays()
     {
         await using var copies = TestCopies.Start(3);
