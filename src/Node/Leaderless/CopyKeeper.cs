@@ -100,6 +100,8 @@ internal sealed class CopyKeeper(
         }
 
         parts.Layouts.Prune(parts.Tables);
+        copy.PruneWrites(parts.Tables.IsGone);
+        delivery.Prune();
         await parts.Gossip.KeepAsync().ConfigureAwait(false);
     }
 

@@ -36,6 +36,15 @@ internal sealed class Delivery(CopyParts parts)
         }
     }
 
+    /// <summary>Forgets the deliveries of dropped tables.</summary>
+    public void Prune()
+    {
+        foreach (var gone in _doneUnder.Keys.Where(done => parts.Tables.IsGone(done.Table)))
+        {
+            _doneUnder.TryRemove(gone, out _);
+        }
+    }
+
     private bool IsDone(CopyHolders all, string node, long table) =>
         _doneUnder.TryGetValue((node, table), out var configuration) && configuration == all.Configuration;
 }

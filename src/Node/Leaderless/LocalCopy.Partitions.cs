@@ -12,6 +12,15 @@ internal sealed partial class LocalCopy
     /// <summary>Rises when a row of a placed partition is written or removed.</summary>
     public long WritesIn(long partition) => _writes.GetValueOrDefault(partition);
 
+    /// <summary>Forgets <see cref="WritesIn"/> of dropped tables.</summary>
+    public void PruneWrites(Func<long, bool> isGone)
+    {
+        foreach (var (partition, _) in _writes.Where(counted => isGone(CopyKey.TableOf(counted.Key))))
+        {
+            _writes.TryRemove(partition, out _);
+        }
+    }
+
     /// <summary>A table's layout as it was noted; null for none.</summary>
     public byte[]? LayoutOf(long table) => _store.FindNote(LayoutName(table));
 

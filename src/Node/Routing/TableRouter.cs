@@ -41,7 +41,9 @@ internal sealed class TableRouter(IStateMachine store)
     public bool IsDropped(long created) => _droppedElsewhere.Contains(created) || IsGone(created);
 
     /// <summary>Notes that another node has applied a table's drop. A drop is final: a new table of that name has another revision.</summary>
-    public void NoteDropped(long created) => ImmutableInterlocked.Update(ref _droppedElsewhere, static (all, one) => all.Add(one), created);
+    /// <remarks>The notes of drops that this node has applied meanwhile go.</remarks>
+    public void NoteDropped(long created) =>
+        ImmutableInterlocked.Update(ref _droppedElsewhere, all => all.Except(all.Where(IsGone)).Add(created));
 
     /// <summary>The store shows its first such table a moment before it raises the version, and others believe a "gone" for good.</summary>
     private bool IsDefined(long created)

@@ -1,3 +1,5 @@
+using RaftCluster.Node.Leaderless;
+using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Node.Leaderless;
@@ -37,6 +39,19 @@ public sealed class PlacedTableTests
         var answer = await node.SendAsync("PUT", "/v1/tables/t", $"{{\"leaderless\":{terms}}}");
 
         Assert.Equal((400, field), (answer.Status, answer.Field));
+    }
+
+    [Fact]
+    public async Task Counts_of_writes_go_with_a_dropped_table()
+    {
+        await using var cluster = await TestPlacement.StartAsync(nodes: 1, members: 1, n: 1);
+        await cluster[1].PutAsync("k", "1");
+        var (copy, partitions) = (cluster[1].Node.Own.Open(), Partitions.Of(cluster[1].Table).ToList());
+        Assert.NotEqual(0, partitions.Sum(copy.WritesIn));
+
+        cluster[1].Drop();
+
+        await Eventually.HoldsAsync("the counts are gone", () => partitions.Sum(copy.WritesIn) == 0);
     }
 
     [Fact]
