@@ -77,9 +77,11 @@ internal sealed partial class NodeHost
         };
         var feeds = new ChangeHub(consensus, store, FeedLimits.Of(options), time, history.CursorMark);
         feeds.Dropped.IsDiskLow = () => space?.Look().IsLow == true;
+        var definitions = new Definitions();
         var subscriptions = new SubscriptionKeeper(new SubscriptionServices(
             consensus,
             feeds,
+            definitions,
             history.ClusterId,
             time,
             logging.CreateLogger("RaftCluster.Node.Subscriptions"),
@@ -108,7 +110,7 @@ internal sealed partial class NodeHost
             LockQueue = new LockQueue(leases, store),
             LockExits = new LockExits(consensus, store),
             LockVisits = new LockVisits(consensus, time),
-            Definitions = new Definitions(),
+            Definitions = definitions,
             Space = space,
             Audit = audit,
             Leaderless = leaderless,

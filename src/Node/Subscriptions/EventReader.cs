@@ -41,13 +41,16 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
 
     /// <param name="definition">The subscription.</param>
     /// <param name="saved">Where it stands.</param>
-    /// <param name="hub">The node's changes.</param>
+    /// <param name="node">The node's changes and definitions.</param>
     /// <param name="sink">Takes the events.</param>
     /// <param name="wake">Called when there may be more.</param>
     public EventReader(
-        SubscriptionDefinition definition, SubscriptionProgress saved, ChangeHub hub, IEventSink sink, Action wake)
+        SubscriptionDefinition definition, SubscriptionProgress saved, SubscriptionServices node, IEventSink sink,
+        Action wake)
     {
-        (_definition, _store, _sink, _selector) = (definition, hub.Store, sink, new EventSelector(definition));
+        var hub = node.Hub;
+        (_definition, _store, _sink) = (definition, hub.Store, sink);
+        _selector = new EventSelector(definition, node.Tables);
         _openView = () => _view ??= _store.Read();
         _rest = KeyRange.Prefix(definition.PrefixBytes());
         _row = saved.Next == saved.RowsAt ? new EventPlace(saved.RowsAt, 0) : null;

@@ -11,9 +11,10 @@ namespace RaftCluster.Node.Subscriptions;
 /// Decides which changes are a subscription's events, and which events keep an order. For one thread.
 /// </summary>
 /// <param name="definition">The subscription.</param>
-internal sealed class EventSelector(SubscriptionDefinition definition)
+/// <param name="tables">The node's definitions.</param>
+internal sealed class EventSelector(SubscriptionDefinition definition, Definitions tables)
 {
-    private readonly Definitions _tables = new();
+    private readonly byte[] _table = Encoding.UTF8.GetBytes(definition.Table ?? "");
     private readonly byte[][] _changed = [.. definition.Changed.Select(Encoding.UTF8.GetBytes)];
     private readonly byte[]? _by = definition.By is null ? null : Encoding.UTF8.GetBytes(definition.By);
     private string _lastTable = "";
@@ -115,9 +116,12 @@ internal sealed class EventSelector(SubscriptionDefinition definition)
             return;
         }
 
-        var table = _tables.Find(rows, definition.Table!, Math.Max(revision, rows.OldestRevision));
-        if (_bound.Revision != (table?.Revision ?? 0))
+        // The cache has one definition of a table. Asking it for an older one at each change would parse both anew.
+        var at = Math.Max(revision, rows.OldestRevision);
+        var defined = rows.Get(SystemTables.Tables, _table, at)?.Revision ?? 0;
+        if (_bound.Revision != defined)
         {
+            var table = tables.Find(rows, definition.Table!, at);
             var (columns, wheres) = (table?.Definition ?? TableDefinition.Free, definition.Where.Select(Where.Parse));
             _shape = new RowShape(columns);
             if (RowFilter.Bind(wheres!, columns, out _filter) is not null)
@@ -127,6 +131,6 @@ internal sealed class EventSelector(SubscriptionDefinition definition)
             }
         }
 
-        _bound = (revision, table?.Revision ?? 0);
+        _bound = (revision, defined);
     }
 }

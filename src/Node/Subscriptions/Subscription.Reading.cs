@@ -1,6 +1,5 @@
 using System.Text.Json;
 using RaftCluster.Node.Changes;
-using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Subscriptions;
 
@@ -11,8 +10,6 @@ internal sealed partial class Subscription : IEventSink
 {
     /// <summary>How long a request waits for a backlog of unwanted changes to be passed.</summary>
     private static readonly TimeSpan _longestCatchUp = TimeSpan.FromSeconds(2);
-
-    private readonly Definitions _tables = new();
 
     // A request waits for the first revision, and the reader has done what it can up to the second.
     private long _awaited;
@@ -71,7 +68,7 @@ internal sealed partial class Subscription : IEventSink
 
     private async Task ReadAsync()
     {
-        using var reader = new EventReader(Definition, _start, _services.Hub, this, _needed.Raise);
+        using var reader = new EventReader(Definition, _start, _services, this, _needed.Raise);
         while (true)
         {
             Over.ThrowIfCancellationRequested();

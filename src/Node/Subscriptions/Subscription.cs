@@ -1,6 +1,7 @@
 using RaftCluster.Node.Changes;
 using RaftCluster.Node.Connections;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Subscriptions;
 
@@ -9,12 +10,14 @@ namespace RaftCluster.Node.Subscriptions;
 /// <summary>The parts of a node that subscriptions use.</summary>
 /// <param name="Consensus">The port to agreement.</param>
 /// <param name="Hub">The node's changes, and its rows.</param>
+/// <param name="Tables">The node's definitions, which all subscriptions share.</param>
 /// <param name="Cluster">The cluster's id.</param>
 /// <param name="Time">The clock.</param>
 /// <param name="Log">Told when a subscription stops delivering.</param>
 /// <param name="IsDiskLow">Whether any voter's disk is low.</param>
 internal sealed record SubscriptionServices(
-    IConsensus Consensus, ChangeHub Hub, ulong Cluster, TimeProvider Time, ILogger Log, Func<bool> IsDiskLow)
+    IConsensus Consensus, ChangeHub Hub, Definitions Tables, ulong Cluster, TimeProvider Time, ILogger Log,
+    Func<bool> IsDiskLow)
 {
     public EventIds Ids { get; } = new(Cluster);
 
@@ -221,7 +224,7 @@ internal sealed partial class Subscription : IDeliveries
         }
 
         return Definition.Table is { } table
-            && _tables.Find(rows, table, rows.Position.Revision) is { Definition.Leaderless: not null }
+            && _services.Tables.Find(rows, table, rows.Position.Revision) is { Definition.Leaderless: not null }
                 ? $"{table} was made anew without a leader, so it has no change log"
                 : null;
     }

@@ -79,7 +79,8 @@ internal sealed class Definitions
         {
             _kept += table.Bytes - (_read.GetValueOrDefault(name)?.Bytes ?? 0);
             _live = rows is not null && _kept > Most ? BytesIn(rows) : _live;
-            // Nobody reports a drop. What exceeds the tables that exist is of dropped ones, so the cache begins anew.
+            // The cache is not told when a table is dropped. It clears itself when it holds much more than the live
+            // tables need.
             if (_kept > Math.Max(Most, _live) + (Most / 4))
             {
                 _read.Clear();

@@ -12,8 +12,8 @@ internal sealed class RowShape(TableDefinition definition)
     /// <summary>Where each column's value stands in the row at hand; a length of 0 for nowhere.</summary>
     private readonly (int Start, int Length)[] _values = new (int, int)[definition.IsFree ? 0 : definition.Columns.Length];
 
-    /// <summary>The most bytes that the defaults of added columns add to a row.</summary>
-    public long MostAdded => definition.IsFree ? 0 : definition.Columns.Sum(static one => one.Earlier?.Length ?? 0L);
+    /// <inheritdoc cref="TableDefinition.MostAdded"/>
+    public long MostAdded => definition.MostAdded;
 
     /// <summary>The row as it is shown.</summary>
     /// <param name="row">The row as it is kept.</param>

@@ -63,12 +63,13 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
 
     private readonly FrozenDictionary<string, int> _places = PlacesOf(Columns);
     private IReadOnlyDictionary<string, ColumnForm>? _forms;
+    private Lengths? _lengths;
 
     /// <summary>The columns. A copy with other columns must not keep what was derived from the old ones.</summary>
     public ImmutableArray<Column> Columns
     {
         get;
-        init => (field, _places, _forms) = (value, PlacesOf(value), null);
+        init => (field, _places, _forms, _lengths) = (value, PlacesOf(value), null, null);
     } = Columns;
 
     /// <summary>Any JSON object, under any key.</summary>
@@ -82,9 +83,11 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
         static column => column.Name, static column => new ColumnForm(column.Merge, column.Earlier),
         StringComparer.Ordinal);
 
-    /// <summary>The most bytes that defaults add to a row.</summary>
-    public long BytesOfDefaults => IsFree ? 0 : Columns.Sum(static column =>
-        (long)Math.Max((column.Default as ColumnDefault.Constant)?.Json.Length ?? 0, column.Earlier?.Length ?? 0));
+    /// <summary>The most bytes that defaults add to a row that is written.</summary>
+    public long BytesOfDefaults => (_lengths ??= Measure()).OfDefaults;
+
+    /// <summary>The most bytes that the defaults of added columns add to a row that is shown.</summary>
+    public long MostAdded => (_lengths ??= Measure()).OfAdded;
 
     /// <summary>The place of a column; negative when there is none of this name.</summary>
     public int PlaceOf(string column) => _places.TryGetValue(column, out var at) ? at : -1;
@@ -104,4 +107,11 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
     private static FrozenDictionary<string, int> PlacesOf(ImmutableArray<Column> columns) =>
         (columns.IsDefault ? [] : columns)
         .Select((column, at) => KeyValuePair.Create(column.Name, at)).ToFrozenDictionary(StringComparer.Ordinal);
+
+    private Lengths Measure() => IsFree ? new(0, 0) : new(
+        Columns.Sum(static column =>
+            (long)Math.Max((column.Default as ColumnDefault.Constant)?.Json.Length ?? 0, column.Earlier?.Length ?? 0)),
+        Columns.Sum(static column => column.Earlier?.Length ?? 0L));
+
+    private sealed record Lengths(long OfDefaults, long OfAdded);
 }

@@ -3,6 +3,7 @@ using RaftCluster.Node.Api;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
+using RaftCluster.Tests.Node.Subscriptions;
 
 namespace RaftCluster.Tests.Node.Http;
 
@@ -65,6 +66,31 @@ public sealed class DefinitionMemoryTests : IAsyncLifetime
         }
 
         Assert.NotSame(first, Find("b", then));
+    }
+
+    [Fact]
+    public async Task Subscription_filters_rightly_with_the_definitions_of_the_node()
+    {
+        await _node.SubscribeAsync("""{"table":"a","where":["v:eq:y"]}""");
+        var written = await _node.SendAsync("PUT", "/v1/tables/a/rows/k", """{"v":"y"}""");
+        Assert.Equal(201, written.Status);
+        Assert.Equal(200, (await DefineAsync("a", Long - 1)).Status);
+        Assert.Equal(201, (await _node.SendAsync("PUT", "/v1/tables/a/rows/l", """{"v":"n"}""")).Status);
+        Assert.Equal(201, (await _node.SendAsync("PUT", "/v1/tables/a/rows/m", """{"v":"y"}""")).Status);
+
+        Assert.Equal(["insert k", "insert m"], (await _node.DrainAsync(2)).Select(TestWorker.Show));
+    }
+
+    [Fact]
+    public void Lengths_of_defaults_follow_the_columns()
+    {
+        var definition = Find("a")!.Definition;
+        Assert.Equal(Long + 2, definition.BytesOfDefaults);
+
+        var column = definition.Columns[0] with { Default = null, Earlier = [.. "12"u8] };
+        var other = definition with { Columns = [column] };
+
+        Assert.Equal((2, 2), (other.BytesOfDefaults, other.MostAdded));
     }
 
     [Fact]
