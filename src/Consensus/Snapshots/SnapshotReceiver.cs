@@ -21,9 +21,6 @@ internal sealed partial class SnapshotReceiver(
     ConsensusMeasures measures,
     ILogger logger) : IAsyncDisposable
 {
-    /// <summary>How the refusal of a snapshot begins that does not fit.</summary>
-    public const string LacksRoom = "its disk has no room for the snapshot";
-
     private readonly AsyncLock _mutex = new();
     private int _tenths;
     private bool _lacksRoom;
@@ -81,7 +78,7 @@ internal sealed partial class SnapshotReceiver(
         {
             folders.Forget();
             Progress = new SnapshotProgress(manifest.Position.Index, 0, manifest.Bytes) { LacksRoom = true };
-            return Refuse(full);
+            return Refuse(full) with { File = SnapshotReply.NoRoom };
         }
 
         Log.Begun(logger, manifest.Position.Index, manifest.Bytes, incoming.Received);
@@ -101,8 +98,9 @@ internal sealed partial class SnapshotReceiver(
             return null;
         }
 
-        var why = $"{LacksRoom}: it has {room!.Free >> 20} MiB left, and needs {(needed >> 20) + 1} MiB beside "
-            + "the old rows; give it more room, or stop it and start it with an empty data folder";
+        var why = $"its disk has no room for the snapshot: it has {room!.Free >> 20} MiB left, and needs "
+            + $"{(needed >> 20) + 1} MiB beside the old rows; give it more room, or stop it and start it with an "
+            + "empty data folder";
         if (!lacked)
         {
             Log.NoRoom(logger, why);

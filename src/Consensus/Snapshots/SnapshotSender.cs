@@ -63,8 +63,7 @@ internal sealed partial class SnapshotSender(
                 shelf.Return(copy);
             }
         }
-        catch (SnapshotRefusedException full)
-            when (full.Message.Contains(SnapshotReceiver.LacksRoom, StringComparison.Ordinal))
+        catch (SnapshotRefusedException full) when (full.LacksRoom)
         {
             // The copy would hold the room of rows that are deleted meanwhile, and a later one may fit.
             // Making one reads all rows, so that takes a tenth of the time at most.
@@ -202,7 +201,7 @@ internal sealed partial class SnapshotSender(
         var reply = await link.SendSnapshotAsync(frame, limit, token).ConfigureAwait(false);
         return reply.Answer != SnapshotAnswer.Refused
             ? reply
-            : throw new SnapshotRefusedException($"{to.Id} refuses it: {reply.Reason}");
+            : throw new SnapshotRefusedException($"{to.Id} refuses it: {reply.Reason}") { LacksRoom = reply.LacksRoom };
     }
 
     private static long Sent(SnapshotManifest manifest, in SnapshotReply reply) => reply.Answer == SnapshotAnswer.GoOn
@@ -211,7 +210,10 @@ internal sealed partial class SnapshotSender(
 
     private static TimeSpan Min(TimeSpan left, TimeSpan right) => left < right ? left : right;
 
-    private sealed class SnapshotRefusedException(string message) : Exception(message);
+    private sealed class SnapshotRefusedException(string message) : Exception(message)
+    {
+        public bool LacksRoom { get; init; }
+    }
 
     private static partial class Log
     {

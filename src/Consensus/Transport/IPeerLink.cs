@@ -116,10 +116,17 @@ internal enum SnapshotAnswer : byte
 /// <summary>A receiver's answer.</summary>
 /// <param name="Term">Its term.</param>
 /// <param name="Answer">What it says.</param>
-/// <param name="File">The number of the file it wants next.</param>
+/// <param name="File">The number of the file it wants next; in a refusal 0 or <see cref="NoRoom"/>.</param>
 /// <param name="Offset">Where in it.</param>
 /// <param name="Reason">Why it refuses; empty otherwise.</param>
-internal readonly record struct SnapshotReply(long Term, SnapshotAnswer Answer, int File, long Offset, string Reason);
+internal readonly record struct SnapshotReply(long Term, SnapshotAnswer Answer, int File, long Offset, string Reason)
+{
+    /// <summary>The code of a snapshot that does not fit. 0.2.0 reads no file in a refusal, and sends 0.</summary>
+    public const int NoRoom = 1;
+
+    /// <summary>Whether it refuses because its disk has no room for the snapshot.</summary>
+    public bool LacksRoom => Answer == SnapshotAnswer.Refused && File == NoRoom;
+}
 
 /// <summary>A follower's answer to entries.</summary>
 /// <param name="Term">Its term.</param>

@@ -235,6 +235,7 @@ public sealed class SnapshotReceiverTests
         var refused = await AskAsync(FrameKind.SnapshotBegin, Begin(_manifest));
 
         Assert.Equal(SnapshotAnswer.Refused, refused.Answer);
+        Assert.True(refused.LacksRoom);
         Assert.Contains("empty data folder", refused.Reason, StringComparison.Ordinal);
         Assert.Equal(new SnapshotProgress(9, 0, _manifest.Bytes) { LacksRoom = true }, _receiver.Progress);
         free++;
