@@ -139,6 +139,7 @@ internal sealed class SecondMajorityFault(string name, string what, bool pauses)
 
         await context.HoldAsync(hold);
         await Restart.RunAsync(context, ahead[1..], chance, report);
+        await Restart.AwaitRebuiltAsync(context, wiped);
         if (context.UsesLeaderless)
         {
             await Leaderless.LostDiskFault.AwaitFilledAsync(context, wiped, chance, report);

@@ -27,6 +27,21 @@ internal static class Restart
         }
     }
 
+    /// <summary>Waits for a node that has lost its folder. Until then it is no part of a majority.</summary>
+    public static async Task AwaitRebuiltAsync(FaultContext context, NodeProcess node)
+    {
+        async Task<bool> IsRebuiltAsync()
+        {
+            StartIfRotten(context, node);
+            return await NodeView.OfAsync(node, NodeView.Short) is { IsRebuilding: false, Leader: not null };
+        }
+
+        if (!await Until.IsAsync(_bound, IsRebuiltAsync))
+        {
+            _ = Fail(context, [node], "a node that is rebuilt after it lost its folder");
+        }
+    }
+
     private static async Task StartAsync(FaultContext context, IReadOnlyList<NodeProcess> nodes)
     {
         foreach (var node in nodes)
@@ -40,16 +55,20 @@ internal static class Restart
                 _bound,
                 async () =>
                 {
-                    if (!node.IsUp && node == context.Rotten && node.ExitCode == FailStops.Corrupt)
-                    {
-                        // It met what had rotted, and has noted it: the next start rebuilds it.
-                        node.Start();
-                    }
-
+                    StartIfRotten(context, node);
                     return node.IsUp ? await NodeView.OfAsync(node, NodeView.Short) : null;
                 },
                 CancellationToken.None)
                 ?? (object)Fail(context, [node], "a node that answers");
+        }
+    }
+
+    private static void StartIfRotten(FaultContext context, NodeProcess node)
+    {
+        if (!node.IsUp && node == context.Rotten && node.ExitCode == FailStops.Corrupt)
+        {
+            // It met what had rotted, and has noted it: the next start rebuilds it.
+            node.Start();
         }
     }
 
