@@ -88,7 +88,8 @@ public sealed class SiteCatalog
     /// <param name="table">The table.</param>
     /// <param name="cancellation">Gives up.</param>
     /// <exception cref="RaftClusterException">There is no such table.</exception>
-    public Task UnshareAsync(string table, CancellationToken cancellation = default) => ChangeAsync(table, Unshared, force: false, cancellation);
+    public Task UnshareAsync(string table, CancellationToken cancellation = default) =>
+        UnshareAsync(table, force: false, cancellation);
 
     /// <summary>The same, also if this cluster is a home. The table's owner then takes its rows.</summary>
     /// <param name="table">The table.</param>

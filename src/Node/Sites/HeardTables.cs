@@ -41,54 +41,11 @@ internal sealed class HeardTables(LocalSite local)
         foreach (var told in head.Tables)
         {
             var copy = copies.GetValueOrDefault(told.Name);
-            var known = TableNames.IsValid(told.Name)
-                ? local.FindTable(told.Name)
-                : throw new LinkFault(LinkReason.Malformed, $"it shares '{told.Name}', which is no name of a table");
-            var isFollowed = copy is { Here: not 0 } && copy.Here == known?.Definition.Sharing.Base;
-            try
+            var (linked, fault) = await DefineOneAsync(own, site, head, told, copy, stop);
+            problem ??= fault;
+            if (linked is not null)
             {
-                var theirs = Read(told, own, site);
-                isFollowed &= copy?.There == theirs.Sharing.Base;
-                if (known?.Definition.Sites.IsEmpty != false && copy?.There == theirs.Sharing.Base)
-                {
-                    // This site has ended the sharing, and the other one has yet to hear of that.
-                    continue;
-                }
-
-                if (known is { Definition.Sites: { IsEmpty: false } sites } && !sites.Contains(site.Name))
-                {
-                    // Only a site that has the table can bring another one in.
-                    continue;
-                }
-
-                var (apart, joins) =
-                    isFollowed ? default : _lineages.Check(told, theirs, known?.Definition, copy, site);
-                if (apart is not null)
-                {
-                    problem ??= new LinkFault(LinkReason.Definition, apart);
-                    continue;
-                }
-
-                // Each page has all tables, and most of them are as they were.
-                if (!IsAgreed(known, theirs) && Decide(told.Name, known, theirs, own, head, joins) is { } taken)
-                {
-                    known = await local.DefineAsync(told.Name, known, taken, stop);
-                }
-
-                if (known?.Definition.Sites.Contains(site.Name) == true)
-                {
-                    var linked = new LinkedTable(known, theirs, told);
-                    if (own.Rules is not null)
-                    {
-                        linked = await _lineages.NoteAsync(linked, isFollowed, own.Name, stop);
-                    }
-
-                    tables.Add(linked);
-                }
-            }
-            catch (LinkFault fault) when (fault.Reason is LinkReason.Definition or LinkReason.Version && !isFollowed)
-            {
-                problem ??= fault;
+                tables.Add(linked);
             }
         }
 
@@ -112,6 +69,56 @@ internal sealed class HeardTables(LocalSite local)
         DefinitionChange.Decide(hasJoined && older.IsFree == newer.IsFree
             ? older with { Columns = newer.Columns }
             : older, newer, out _) is null;
+
+    /// <returns>The table if it is shared, or else why it can't begin to be; neither if it is left out.</returns>
+    private async ValueTask<(LinkedTable? Table, LinkFault? Problem)> DefineOneAsync(
+        OwnSite own, SiteRow site, PageHead head, ToldTable told, CopiedTable? copy, CancellationToken stop)
+    {
+        var known = TableNames.IsValid(told.Name)
+            ? local.FindTable(told.Name)
+            : throw new LinkFault(LinkReason.Malformed, $"it shares '{told.Name}', which is no name of a table");
+        var isFollowed = copy is { Here: not 0 } && copy.Here == known?.Definition.Sharing.Base;
+        try
+        {
+            var theirs = Read(told, own, site);
+            isFollowed &= copy?.There == theirs.Sharing.Base;
+            if (known?.Definition.Sites.IsEmpty != false && copy?.There == theirs.Sharing.Base)
+            {
+                // This site has ended the sharing, and the other one has yet to hear of that.
+                return default;
+            }
+
+            if (known is { Definition.Sites: { IsEmpty: false } sites } && !sites.Contains(site.Name))
+            {
+                // Only a site that has the table can bring another one in.
+                return default;
+            }
+
+            var (apart, joins) = isFollowed ? default : _lineages.Check(told, theirs, known?.Definition, copy, site);
+            if (apart is not null)
+            {
+                return (null, new LinkFault(LinkReason.Definition, apart));
+            }
+
+            // Each page has all tables, and most of them are as they were.
+            if (!IsAgreed(known, theirs) && Decide(told.Name, known, theirs, own, head, joins) is { } taken)
+            {
+                known = await local.DefineAsync(told.Name, known, taken, stop);
+            }
+
+            if (known?.Definition.Sites.Contains(site.Name) != true)
+            {
+                return default;
+            }
+
+            var linked = new LinkedTable(known, theirs, told);
+            return (own.Rules is null ? linked : await _lineages.NoteAsync(linked, isFollowed, own.Name, stop), null);
+        }
+        catch (LinkFault fault) when (fault.Reason is LinkReason.Definition or LinkReason.Version && !isFollowed)
+        {
+            return (null, fault);
+        }
+    }
 
     /// <summary>
     /// The other site sees only that writes are from the future. This one knows that all its later writes will be.

@@ -10,7 +10,7 @@ internal static class ShareAdvice
     /// <summary>The table here is not shared.</summary>
     public static string OfUnshared(string table, TableDefinition theirs, string teller) =>
         $"it shares {table}, and the table {table} here is not shared: {Remedy(table, theirs, teller)} here to merge "
-        + $"the two{(HasSums(theirs) ? ", whose sums then add up" : "")}, or drop one of them";
+        + $"the two{(MergeDefinition.HasSums(theirs) ? ", whose sums then add up" : "")}, or drop one of them";
 
     /// <summary>The other site goes on with a table that this one has left.</summary>
     public static string OfLeftHere(string table) =>
@@ -37,9 +37,6 @@ internal static class ShareAdvice
         : $"it shares {table} with the rule {theirs.Conflicts.Name()}, and this site with {mine.Conflicts.Name()}: "
             + $"to follow it, run 'raftctl table unshare {table}', and then {Remedy(table, theirs, teller)}";
 
-    private static bool HasSums(TableDefinition table) =>
-        MergeDefinition.RulesOf(table).Values.Contains(ColumnRule.Sum);
-
     /// <summary>A site that has left a table takes it only under a new sharing.</summary>
     private static string ChoiceOfTwoAges(string table) =>
         $"{Choice(table)}. If the earlier table stays, also unshare it at its sites, drop it at all of them but one, "
@@ -61,7 +58,7 @@ internal static class ShareAdvice
                     static letter => char.IsAsciiLetterOrDigit(letter) || letter is '/' or '_' or '.' or ':')))
         {
             return $"PUT its definition, which has the rule {rule}, to /v1/tables/{table}"
-                + (HasSums(theirs) ? " with this site first in sites" : "");
+                + (MergeDefinition.HasSums(theirs) ? " with this site first in sites" : "");
         }
 
         var homes = string.Concat(

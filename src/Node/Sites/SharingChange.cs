@@ -116,7 +116,7 @@ internal static class SharingChange
         if (before is not { Sites.IsEmpty: false })
         {
             after = after with { Homes = homes, Sharing = new TableSharing(1, rows.Position.Revision, SiteIds.New(own)) };
-            var hasSums = MergeDefinition.RulesOf(after).Values.Contains(ColumnRule.Sum);
+            var hasSums = MergeDefinition.HasSums(after);
             return hasSums && after.Sites[0] != own && known is not null && rows.SizeOf(known.Name).Rows > 0
                 ? new Fault("sites", $"names {after.Sites[0]} first, and the sums in the rows here would be added to those there: drop the table here, and it is copied")
                 : null;

@@ -42,6 +42,9 @@ internal static class MergeDefinition
             ? null
             : new Fault("columns", "say how they are merged, which goes with \"conflicts\":\"merge\"");
 
+    /// <summary>Whether a column adds up what several writers have.</summary>
+    public static bool HasSums(TableDefinition definition) => RulesOf(definition).Values.Contains(ColumnRule.Sum);
+
     /// <summary>The rules of a table's columns.</summary>
     public static IReadOnlyDictionary<string, ColumnRule> RulesOf(TableDefinition definition) => definition.IsFree
         ? new Dictionary<string, ColumnRule>()
