@@ -23,6 +23,7 @@ internal sealed record TableHome(string Prefix, string Site, long Turn, string? 
 internal static class HomeDefinition
 {
     private const int Most = 1000;
+    private const string AddForce = "add --force, or force=true over HTTP";
 
     /// <summary>Reads what a caller sent as <c>home</c>.</summary>
     public static Fault? Read(JsonElement json, out ImmutableArray<TableHome> homes)
@@ -105,14 +106,15 @@ internal static class HomeDefinition
             {
                 return new Fault(
                     Places.Member("home", home.Prefix),
-                    "can't move until this site has heard all others. If they can't be heard, add force=true");
+                    "can't move until this site has heard all others. If they can't be heard, " + AddForce);
             }
 
             if (holder != own && !isForced)
             {
                 return new Fault(
                     Places.Member("home", home.Prefix),
-                    $"is written at {holder}, which alone can give it away: change it there. If that site is lost for good, add force=true");
+                    $"is written at {holder}, which alone can give it away: change it there. If that site is lost "
+                    + $"for good, {AddForce}");
             }
 
             decided.Add(new TableHome(home.Prefix, home.Site, (same?.Turn ?? 1) + 1, holder == own && before is not null && home.Site != own ? own : null));
