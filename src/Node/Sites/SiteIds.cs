@@ -15,8 +15,6 @@ internal static class SiteIds
 
     public static bool IsOf(ulong id, string site) => id >> 32 == SiteNames.HashOf(site);
 
-    public static bool AreOfOneSite(ulong one, ulong other) => one >> 32 == other >> 32;
-
     public static string Text(ulong id) => id.ToString("x16", CultureInfo.InvariantCulture);
 
     /// <summary>Reads 16 hexadecimal digits; null for any other text.</summary>

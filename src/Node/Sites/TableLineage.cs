@@ -4,6 +4,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Sites;
 
@@ -76,7 +77,7 @@ internal sealed record TableLineage(
 
     /// <summary>Whether the other has a new sharing of a site whose earlier one has merged here.</summary>
     public bool SeesReturnIn(TableLineage other) =>
-        other.Members().Except(Members()).Any(added => Merged.Any(known => SiteIds.AreOfOneSite(known, added)));
+        other.Members().Except(Members()).Any(added => Merged.Any(known => SiteNames.AreOfOneSite(known, added)));
 
     /// <summary>The lineage once the other's rows may come.</summary>
     public TableLineage With(TableLineage other) =>

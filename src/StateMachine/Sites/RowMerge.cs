@@ -90,9 +90,7 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
 
         // A lease that a client made stays with the version that was put on it.
         var (expiry, present) = (expiries.OfRow(both), row?.Lease ?? 0);
-        var keepsLease = expiry.IsNever && newest.Stamp == mine.Newest?.Stamp && known.OfRow(mine).IsNever
-            // The end of the lease would remove what another site has merged in.
-            && !(shared.HasSecondRules && both.Merged is { IsThere: true, Writes: [_, _, ..] });
+        var keepsLease = present != 0 && expiry.IsNever && known.OfRow(mine).IsNever && IsStillTheRow(mine, both);
         var lease = keepsLease ? present : ExpiryLeases.At(rows, expiry, present);
         if (lease != present || !both.Versions.SequenceEqual(mine.Versions))
         {
@@ -102,6 +100,31 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         }
 
         return true;
+    }
+
+    /// <summary>Whether the end of the row's lease would remove nothing that another site has merged in.</summary>
+    private bool IsStillTheRow(RowVersions mine, RowVersions both)
+    {
+        var isSameWrite = both.Newest!.Stamp == mine.Newest?.Stamp;
+        if (!shared.HasSecondRules || mine.Newest is null)
+        {
+            return isSameWrite;
+        }
+
+        // Other sites keep their copies when a sharing ends, without the lease. If they went on sharing, theirs still
+        // has the stamp of this site.
+        var (isOld, own) = (SharedRows.IsBeforeSharing(mine.Newest.Stamp), shared.Origin);
+        bool IsCopy(Stamp write) =>
+            SharedRows.IsBeforeSharing(write) || (isOld && SiteNames.AreOfOneSite(write.Origin, own));
+        if (both.Merged is not { } merged)
+        {
+            return isSameWrite
+                || (IsCopy(both.Newest.Stamp) && both.Newest.Content.Span.SequenceEqual(mine.Newest.Content.Span));
+        }
+
+        var before = SharedRows.InColumns(mine, table.Columns!);
+        return (isSameWrite && merged.Writes.Length == 1)
+            || (merged.Writes.Except(before.Writes).All(IsCopy) && merged.IsSameBesideSums(before));
     }
 
     /// <summary>

@@ -78,6 +78,9 @@ public static class SharedRows
         return latest;
     }
 
+    /// <summary>Whether a stamp is that of a row which is older than the sharing.</summary>
+    internal static bool IsBeforeSharing(Stamp stamp) => stamp.Time == BeforeSharing;
+
     /// <summary>A row by its columns; one that is older than the sharing was written at once.</summary>
     internal static MergedRow InColumns(RowVersions row, IReadOnlyDictionary<string, ColumnRule> columns) =>
         row.Merged ?? (row.Newest is { } only ? MergedRow.None.Write(only.Stamp, ValueOf(only), default, columns) : MergedRow.None);

@@ -17,6 +17,9 @@ public sealed class SiteNames
     /// <summary>The upper half of each origin of a site.</summary>
     public static ulong HashOf(string site) => XxHash32.HashToUInt32(Encoding.UTF8.GetBytes(site));
 
+    /// <summary>Whether two origins are of sites with the same name.</summary>
+    public static bool AreOfOneSite(ulong one, ulong other) => one >> 32 == other >> 32;
+
     /// <summary>Reads the sites that may have written a table.</summary>
     public static SiteNames Read(IRowReader rows, string table)
     {

@@ -40,6 +40,83 @@ public sealed class SharingAgainTests
         await us.SeesAsync("k", """{"n":12}""");
     }
 
+    [Theory]
+    [InlineData("""{"sites":["eu","us"],"conflicts":"newest"}""")]
+    [InlineData("""{"sites":["eu","us"],"conflicts":"record"}""")]
+    [InlineData("""{"sites":["eu","us"],"conflicts":"merge"}""")]
+    [InlineData(WithSum)]
+    public async Task Row_stays_on_the_lease_of_its_client(string definition)
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(definition, eu, us);
+        // The sites' ids decide between equal rows, so each site gets one.
+        var leases = new Dictionary<TestNode, string>();
+        foreach (var (site, key) in new[] { (eu, "eu"), (us, "us") })
+        {
+            var made = await site.SendAsync("POST", "/v1/leases", """{"ttl":"1h"}""");
+            leases[site] = made.Json.GetProperty("id").ToString();
+            await site.SetAsync($"{key}?lease={leases[site]}", """{"n":1}""");
+        }
+
+        await ExchangeAsync("first");
+        Assert.Equal((0, ""), await RunAsync(us, "table unshare t"));
+        await UntilAsync(async () => !(await eu.GetAsync(Table)).Json.TryGetProperty("sites", out _));
+        await eu.WriteAsync("PUT", Table, definition);
+        var ownFirst = definition.Replace("""["eu","us"]""", """["us","eu"]""", StringComparison.Ordinal);
+        await us.WriteAsync("PUT", Table, ownFirst);
+        await ExchangeAsync("second");
+        foreach (var (site, lease) in leases)
+        {
+            await site.WriteAsync("DELETE", $"/v1/leases/{lease}");
+        }
+
+        foreach (var site in leases.Keys)
+        {
+            await site.SeesAsync("eu", null);
+            await site.SeesAsync("us", null);
+        }
+
+        // A copy goes in the order of the keys, so these rows come last.
+        async Task ExchangeAsync(string name)
+        {
+            foreach (var (from, to, key) in new[] { (eu, us, $"~{name}-eu"), (us, eu, $"~{name}-us") })
+            {
+                await from.SetAsync(key, """{"n":1}""");
+                await to.SeesAsync(key, """{"n":1}""");
+            }
+        }
+    }
+
+    [Theory]
+    [InlineData("newest")]
+    [InlineData("merge")]
+    public async Task Site_that_returns_to_two_others_keeps_its_row_on_the_lease(string rule)
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var ap = await StartAsync("ap");
+        var definition = $$"""{"sites":["eu","us","ap"],"conflicts":"{{rule}}"}""";
+        await ShareAsync(definition, eu, us, ap);
+        var lease = (await us.SendAsync("POST", "/v1/leases", """{"ttl":"1h"}""")).Json.GetProperty("id");
+        await us.SetAsync($"k?lease={lease}", """{"n":1}""");
+        await MeetAsync(eu, us);
+        Assert.Equal(0, (await RunAsync(us, "table unshare t")).Code);
+        foreach (var site in new[] { eu, ap })
+        {
+            await UntilAsync(async () => (await site.GetAsync(Table)).Json.GetProperty("sites").GetArrayLength() == 2);
+        }
+
+        await eu.WriteAsync("PUT", Table, definition);
+        await us.WriteAsync("PUT", Table, definition);
+        await MeetAsync(eu, us);
+        await us.WriteAsync("DELETE", $"/v1/leases/{lease}");
+        foreach (var site in new[] { us, eu, ap })
+        {
+            await site.SeesAsync("k", null);
+        }
+    }
+
     [Fact]
     public async Task Sharing_by_another_rule_names_the_rules_that_go()
     {

@@ -176,6 +176,14 @@ public sealed class MergedRow
             columns.ToImmutable());
     }
 
+    /// <summary>Whether both show the same in all columns but sums, which add up when equal rows meet.</summary>
+    internal bool IsSameBesideSums(MergedRow other) => Columns.Keys.Union(other.Columns.Keys).All(name =>
+    {
+        var (mine, theirs) = (Columns.GetValueOrDefault(name), other.Columns.GetValueOrDefault(name));
+        return (mine is MergedColumn.Sum && theirs is MergedColumn.Sum)
+            || (mine?.Value ?? default).Span.SequenceEqual((theirs?.Value ?? default).Span);
+    });
+
     /// <summary>The row as JSON, its columns by name.</summary>
     internal byte[] Json()
     {
