@@ -99,6 +99,9 @@ public sealed class Expiries
             None, (all, one) => all.With(one.Stamp, one.IsDelete ? Of(one.Stamp) : LatestOfLease(Of(one.Stamp))));
     }
 
+    /// <summary>Whether a version has this expiry.</summary>
+    public bool Has(Expiry expiry) => _all.ContainsValue(expiry);
+
     /// <summary>Whether both have the same deadlines.</summary>
     public bool IsSame(Expiries other) => ReferenceEquals(this, other) || _all.SequenceEqual(other._all);
 

@@ -34,6 +34,27 @@ public static class ExpiryLeases
         Find(rows, id) is { } lease ? ExpiryOf(id, lease, rows.Time) : default;
 
     /// <summary>
+    /// The same for a write of a row. A row that has the lease's deadline already keeps it when it is due: the lease
+    /// ends a little later, and a write without a deadline would make a merged row last for ever.
+    /// </summary>
+    /// <param name="rows">The rows.</param>
+    /// <param name="id">The lease that the row is on now; 0 for none.</param>
+    /// <param name="place">The key of the row's record.</param>
+    internal static Expiry ExpiryOfWrite(Overlay rows, long id, byte[] place)
+    {
+        if (Find(rows, id) is not { Implicit: true } lease)
+        {
+            return default;
+        }
+
+        var (told, logged) = (ExpiryOf(id, lease, rows.Time), ExpiryOf(id, lease));
+        return told.IsNever && rows.Find(SystemTables.Versions, place) is { } stored
+            && SharedRecord.ExpiriesOf(stored.Value.Span).Has(logged)
+            ? logged
+            : told;
+    }
+
+    /// <summary>
     /// The leases of a view whose deadlines travel with shared rows. Their keep-alives are in the log, so a new leader
     /// knows when they end.
     /// </summary>

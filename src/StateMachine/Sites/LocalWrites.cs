@@ -91,7 +91,7 @@ internal static class LocalWrites
             var (table, row, place, held) = written[at];
             var before = held ?? VersionsBefore(rows, table, row, rows.Find(SystemTables.Versions, place));
             var versions = Write(rows, shared, table, row, before, Stamp.At(time, shared.Origin));
-            var expiry = shared.HasSecondRules ? ExpiryLeases.ExpiryOf(rows, row.Held.Lease) : default;
+            var expiry = shared.HasSecondRules ? ExpiryLeases.ExpiryOfWrite(rows, row.Held.Lease, place) : default;
             var expiries = Expiries.None.With(MergedWrites.StampOf(versions), expiry);
             SharedRows.Store(rows, place, new SharedRecord(row.Id.Key, versions) { Expiries = expiries }, before);
         }

@@ -143,6 +143,31 @@ public sealed class SharedKeepAliveTests
     }
 
     [Theory]
+    [InlineData("newest")]
+    [InlineData("merge")]
+    public async Task Patch_between_a_deadline_and_the_end_of_its_lease_keeps_it(string rule)
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync($$"""{"sites":["eu","us"],"conflicts":"{{rule}}"}""", eu, us);
+        await eu.SetAsync("k?ttl=1h", """{"n":1}""");
+        await us.SeesAsync("k", """{"n":1}""");
+        await CutAsync(eu, us);
+        var expiry = ExpiryOfRow();
+
+        Advance(eu, 7200 * Second);
+        await eu.WriteAsync("PATCH", $"{Table}/rows/k", """{"n":2}""", "Content-Type: application/merge-patch+json");
+
+        Assert.Equal((false, expiry), (expiry.IsNever, ExpiryOfRow()));
+
+        Expiry ExpiryOfRow()
+        {
+            var record = SharedRecord.Read(Assert.Single(eu.RowsOf(SystemTables.Versions)).Value);
+            return record.Expiries.OfRow(record.Versions);
+        }
+    }
+
+    [Theory]
     [InlineData("newest", true)]
     [InlineData("merge", true)]
     [InlineData("newest", false)]
