@@ -1,5 +1,6 @@
 using RaftCluster.Chaos.Checks;
 using RaftCluster.Chaos.Cluster;
+using RaftCluster.Chaos.Workloads;
 
 namespace RaftCluster.Chaos.Faults;
 
@@ -33,7 +34,15 @@ internal static class Restart
         async Task<bool> IsRebuiltAsync()
         {
             StartIfRotten(context, node);
-            return await NodeView.OfAsync(node, NodeView.Short) is { IsRebuilding: false, Leader: not null };
+            try
+            {
+                using var connection = new HttpConnection(node.Http, NodeView.Short);
+                return (await connection.SendAsync("GET", "/readyz", body: null)).Status == 200;
+            }
+            catch (Exception silent) when (silent is IOException or NotSentException or TimeoutException)
+            {
+                return false;
+            }
         }
 
         if (!await Until.IsAsync(_bound, IsRebuiltAsync))
