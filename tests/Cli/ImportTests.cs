@@ -212,6 +212,17 @@ public sealed class ImportTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Row_with_an_unknown_outcome_is_not_called_unwritten()
+    {
+        await using var node = await FakeNode.StartAsync();
+        _ = node.On("PUT", "/v1/kv/a", 504, """{"code":"copies-timeout","outcome":"unknown","detail":"too late"}""");
+        var prompt = new Prompt { Endpoints = node.Url, Input = """{"key":"a","value":"1"}""" };
+
+        Assert.Equal(ExitCodes.OutcomeUnknown, await prompt.RunAsync("import", "-"));
+        Assert.Contains("The row 'a' on line 1 may not have been written", prompt.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Rows_are_the_same_however_their_bytes_come_in()
     {
         var text = Encoding.UTF8.GetBytes(Etcd + "\n[" + string.Join(",\n", Enumerable.Range(0, 50).Select(at => $$"""{"flags":0,"value":"{{Convert.ToBase64String(new byte[at * 7])}}","key":"é{{at}}"}""")) + "]");

@@ -222,8 +222,9 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         var others = string.Create(
             CultureInfo.InvariantCulture,
             $"{Rows(_written)} written{(_unknown > 0 ? $", and up to {_unknown} more may be" : "")}.");
+        var fate = failure is OutcomeUnknownException ? "may not have been written" : "was not written";
         return _stop is not { } stop || failure is OperationCanceledException ? others
-            : $"{Place(stop.Row)} was not written, and ended it; {others} {NextStep(failure)}";
+            : $"{Place(stop.Row)} {fate}, and ended it; {others} {NextStep(failure)}";
     }
 
     private string NextStep(Exception failure) => failure switch
