@@ -90,7 +90,7 @@ internal static class LocalWrites
         {
             var (table, row, place, held) = written[at];
             var before = held ?? VersionsBefore(rows, table, row, rows.Find(SystemTables.Versions, place));
-            var versions = Write(rows, shared, table, row, before, Stamp.At(time, shared.Origin));
+            var versions = Write(rows, shared, table, row, before, Stamp.At(time, shared.OriginIn(table)));
             var expiry = shared.HasSecondRules ? ExpiryLeases.ExpiryOfWrite(rows, row.Held.Lease, place) : default;
             var expiries = Expiries.None.With(MergedWrites.StampOf(versions), expiry);
             SharedRows.Store(rows, place, new SharedRecord(row.Id.Key, versions) { Expiries = expiries }, before);

@@ -49,7 +49,7 @@ internal static class RowExpiry
                 var before = SharedRows.Of(
                     key, rows.Find(SystemTables.Versions, place)?.Value, row.Value, table.BaseOrigin).Versions;
                 var versions = MergedWrites.Write(
-                    rows, shared, table, before, NextStamp(rows, shared, before), row.Value);
+                    rows, shared, table, before, NextStamp(rows, shared.OriginIn(table), before), row.Value);
                 var expiries = Expiries.None.With(MergedWrites.StampOf(versions), expiry);
                 SharedRows.Store(rows, place, new SharedRecord(key, versions) { Expiries = expiries }, before);
             }
@@ -118,7 +118,7 @@ internal static class RowExpiry
         if (table.Columns is not null)
         {
             // A stamp claims all earlier writes of its site. The clock's would claim those that a set-back site has lost.
-            var stamp = Stamp.At(SharedRows.LatestIn(versions.Seen) + 1, shared.Origin);
+            var stamp = Stamp.At(SharedRows.LatestIn(versions.Seen) + 1, shared.OriginIn(table));
             versions = MergedWrites.Write(rows, shared, table, versions, stamp, value: null);
         }
         else
@@ -167,6 +167,6 @@ internal static class RowExpiry
         }
     }
 
-    private static Stamp NextStamp(Overlay rows, SharedTables shared, RowVersions row) =>
-        Stamp.At(Math.Max(rows.Time, SharedRows.LatestIn(row.Seen) + 1), shared.Origin);
+    private static Stamp NextStamp(Overlay rows, ulong origin, RowVersions row) =>
+        Stamp.At(Math.Max(rows.Time, SharedRows.LatestIn(row.Seen) + 1), origin);
 }

@@ -49,13 +49,16 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         var isDone = mine.Newest is null
             ? forgotten.Has(lost.Stamp) && forgotten.Covers(winners)
             : IsPast(mine, lost.Stamp);
-        if ((lost.Stamp.Origin == sender && table.Columns is not null)
+        if ((IsWrittenBy(lost, sender) && table.Columns is not null)
             || rows.Look(SystemTables.Conflicts, PlaceOf(lost.Stamp)).Exists
             || !isDone)
         {
             Keep(lost, winners);
         }
     }
+
+    private bool IsWrittenBy(RowVersion version, ulong site) =>
+        shared.HasSecondRules ? SiteNames.AreOfOneSite(version.Stamp.Origin, site) : version.Stamp.Origin == site;
 
     /// <summary>
     /// Drops the lost versions that the writer of <paramref name="theirs"/> replaced before it knew that they lost.

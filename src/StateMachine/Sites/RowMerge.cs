@@ -163,7 +163,8 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
     private RowVersions Resolve(RowVersions mine, RowVersions write)
     {
         var seen = mine.Newest is null ? table.Forgotten(rows) : mine.Seen;
-        var written = write.Newest! with { Stamp = Stamp.At(Math.Max(rows.Time, SharedRows.LatestIn(seen) + 1), shared.Origin) };
+        var time = Math.Max(rows.Time, SharedRows.LatestIn(seen) + 1);
+        var written = write.Newest! with { Stamp = Stamp.At(time, shared.OriginIn(table)) };
         // The context only chooses among the versions here. Added to what was seen, it could swallow writes that nobody has read.
         return table.Columns is not null
             ? MergedWrites.Write(rows, shared, table, mine, written.Stamp, SharedRows.ValueOf(written))
@@ -201,7 +202,7 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         // its delete would pass for a writer who replaced a lost version without knowing of the winner.
         var seen = shared.HasSecondRules ? theirs.Seen.With(forgotten) : theirs.Seen;
         var left = RowVersions.Of(seen, theirs.Versions.Where(version => !forgotten.Has(version.Stamp)));
-        var stamp = Stamp.At(SharedRows.LatestIn(seen) + 1, shared.Origin);
+        var stamp = Stamp.At(SharedRows.LatestIn(seen) + 1, shared.OriginIn(table));
         return left.Newest is not null || removed.Count == 0
             ? left
             : RowVersions.Of(seen, [new RowVersion(stamp, IsDelete: true, default)]);

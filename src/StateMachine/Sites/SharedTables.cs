@@ -46,6 +46,13 @@ internal sealed class SharedTables
     /// <summary>Whether a table is shared.</summary>
     public bool Has(ReadOnlySpan<byte> table) => Any && Find(table) is not null;
 
+    /// <summary>The origin in the stamps of this cluster's writes of a table.</summary>
+    /// <remarks>
+    /// A stamp claims all earlier writes of the row with its origin, and a site forgets those when it stops sharing.
+    /// So each sharing has another origin. The upper half stays, since it stands for the site's name.
+    /// </remarks>
+    public ulong OriginIn(SharedTable table) => HasSecondRules ? Origin ^ (uint)table.BaseOrigin : Origin;
+
     /// <summary>Says why this cluster may not write a row that has a home; null when it may.</summary>
     public string? RefuseElsewhere(SharedTable table, ReadOnlySpan<byte> key) => table.Homes?.SiteOf(key) switch
     {

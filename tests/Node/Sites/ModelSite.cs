@@ -30,10 +30,10 @@ internal sealed class ModelSite : IDisposable
 
     public ModelSite(int number, string rule, Func<long> clock)
     {
-        (Number, Id, _clock) = (number, (ulong)number + 1, clock);
+        (Number, Id, _clock) = (number, (((ulong)number + 1) << 32) | 1, clock);
         _store = RowStore.Open(Path.Combine(_folder.Path, $"{Id}"), _small);
         Do(Own.ToPut());
-        var sharing = $$"""{"edition":1,"since":0,"base":"{{0xb0 + number:x16}}"}""";
+        var sharing = $$"""{"edition":1,"since":0,"base":"{{Id + 0xb000:x16}}"}""";
         var table = $$"""{"key":"given","sites":["s0","s1","s2"],"conflicts":"{{rule}}","sharing":{{sharing}}}""";
         Do(new Operation.Put(SystemTables.Tables, Bytes(Shared), Bytes(table), "application/json", default));
         Save();

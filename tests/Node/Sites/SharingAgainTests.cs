@@ -101,12 +101,7 @@ public sealed class SharingAgainTests
         var lease = (await us.SendAsync("POST", "/v1/leases", """{"ttl":"1h"}""")).Json.GetProperty("id");
         await us.SetAsync($"k?lease={lease}", """{"n":1}""");
         await MeetAsync(eu, us);
-        Assert.Equal(0, (await RunAsync(us, "table unshare t")).Code);
-        foreach (var site in new[] { eu, ap })
-        {
-            await UntilAsync(async () => (await site.GetAsync(Table)).Json.GetProperty("sites").GetArrayLength() == 2);
-        }
-
+        await LeaveAsync(us, eu, ap);
         await eu.WriteAsync("PUT", Table, definition);
         await us.WriteAsync("PUT", Table, definition);
         await MeetAsync(eu, us);
@@ -114,6 +109,31 @@ public sealed class SharingAgainTests
         foreach (var site in new[] { us, eu, ap })
         {
             await site.SeesAsync("k", null);
+        }
+    }
+
+    [Fact]
+    public async Task Site_that_returns_does_not_replace_what_it_wrote_before()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var ap = await StartAsync("ap");
+        var definition = WithSum.Replace("\"us\"", "\"us\",\"ap\"", StringComparison.Ordinal);
+        await ShareAsync(definition, eu, us, ap);
+        await eu.SetAsync("k", """{"n":100}""");
+        await us.SeesAsync("k", """{"n":100}""");
+        await us.SetAsync("k", """{"n":110}""");
+        await eu.SeesAsync("k", """{"n":110}""");
+        await LeaveAsync(us, eu, ap);
+        await us.WriteAsync("DELETE", Table);
+
+        await us.WriteAsync("PUT", Table, definition);
+        await us.SetAsync("k", """{"n":1}""");
+        await eu.WriteAsync("PUT", Table, definition);
+
+        foreach (var site in new[] { us, eu, ap })
+        {
+            await site.SeesAsync("k", """{"n":111}""");
         }
     }
 
@@ -142,6 +162,16 @@ public sealed class SharingAgainTests
         Assert.Equal(
             (0, "raftctl: no column of t is a sum, a set or a map, so the newest value of each column wins"),
             await RunAsync(eu, "table share t --with us --conflicts merge"));
+    }
+
+    private static async Task LeaveAsync(TestNode leaving, params TestNode[] others)
+    {
+        Assert.Equal(0, (await RunAsync(leaving, "table unshare t")).Code);
+        foreach (var site in others)
+        {
+            await UntilAsync(async () =>
+                (await site.GetAsync(Table)).Json.GetProperty("sites").GetArrayLength() == others.Length);
+        }
     }
 
     private static async Task<(int Code, string Said)> RunAsync(TestNode site, string command)

@@ -138,7 +138,8 @@ internal static class ShareCommand
         {
             await terminal.Error.WriteLineAsync(
                 $"raftctl: the rows of {table} have no times yet. Where another site has other values, the newer "
-                + $"ones may lose: see 'raftctl conflict list {table}'");
+                + $"ones may lose: see 'raftctl conflict list {table}'. Rows that another site has deleted can come "
+                + "back");
         }
 
         if (sharing.DropsRules)
