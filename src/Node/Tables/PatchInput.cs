@@ -1,3 +1,5 @@
+using System.Buffers;
+using System.Runtime.InteropServices;
 using System.Text.Json;
 
 namespace RaftCluster.Node.Tables;
@@ -28,6 +30,26 @@ internal static class PatchInput
 
         patch = JsonText.Of(json);
         return null;
+    }
+
+    /// <summary>The defaults of added columns that a valid patch merges into, as an object; empty for none.</summary>
+    public static byte[] MissingFor(TableDefinition definition, JsonElement json)
+    {
+        ArrayBufferWriter<byte>? missing = null;
+        foreach (var member in json.EnumerateObject())
+        {
+            if (member.Value.ValueKind == JsonValueKind.Object
+                && definition.EarlierOf(member.Name).Span is [(byte)'{', _, _, ..] earlier)
+            {
+                missing ??= new ArrayBufferWriter<byte>();
+                missing.Write(missing.WrittenCount == 0 ? "{\""u8 : ",\""u8);
+                missing.Write(JsonMarshal.GetRawUtf8PropertyName(member));
+                missing.Write("\":"u8);
+                missing.Write(earlier);
+            }
+        }
+
+        return missing is null ? [] : [.. missing.WrittenSpan, (byte)'}'];
     }
 
     private static Fault? Check(TableDefinition definition, in JsonProperty member)

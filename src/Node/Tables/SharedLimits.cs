@@ -29,7 +29,7 @@ internal static class SharedLimits
         }
 
         var value = rows.Get(patches[0].Table, patches[0].Key.Span, rows.Position.Revision)?.Value ?? "{}"u8.ToArray();
-        if (value.Length + patches.Sum(static patch => patch.Value.Length) <= most)
+        if (value.Length + patches.Sum(static patch => patch.Value.Length + patch.Missing.Length) <= most)
         {
             return null;
         }
@@ -39,7 +39,7 @@ internal static class SharedLimits
         {
             using var before = JsonDocument.Parse(value, StrictJson.Options);
             using var change = JsonDocument.Parse(patch.Value, StrictJson.Options);
-            value = MergePatch.Apply(before.RootElement, change.RootElement, patch.KeepNulls);
+            value = MergePatch.Apply(before.RootElement, change.RootElement, patch.KeepNulls, patch.Missing);
             if (Count(definition, value) > allowed)
             {
                 return TooMany(most);

@@ -154,7 +154,7 @@ public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
         operation switch
         {
             Operation.Append append => [(append.Table, append.Key, append.Value.Length)],
-            Operation.Patch patch => [(patch.Table, patch.Key, patch.Value.Length)],
+            Operation.Patch patch => [(patch.Table, patch.Key, patch.Value.Length + patch.Missing.Length)],
             Operation.Add add => [(add.Table, add.Key, (add.Column?.Length ?? 0) + add.Amount.Length)],
             Operation.Rewrite rewrite => [(rewrite.Table, rewrite.Key, rewrite.Value?.Length ?? 0)],
             Operation.MergeRow merge => [(merge.Table, merge.Touches()[0].Start, merge.Record.Length)],

@@ -14,18 +14,21 @@ public static class MergePatch
     /// <param name="target">What is patched; anything but an object counts as an empty one.</param>
     /// <param name="patch">The patch, an object.</param>
     /// <param name="keepNulls">Whether a null among the patch's own members is written instead of removing.</param>
-    public static byte[] Apply(JsonElement target, JsonElement patch, bool keepNulls)
+    /// <param name="missing">An object with the values of members that the target lacks; empty for none.</param>
+    public static byte[] Apply(
+        JsonElement target, JsonElement patch, bool keepNulls, ReadOnlyMemory<byte> missing = default)
     {
+        using var assumed = missing.IsEmpty ? null : UserJson.TryParse(missing);
         var json = new ArrayBufferWriter<byte>();
-        Write(json, target, patch, keepNulls);
+        Write(json, Members(target, patch, assumed?.RootElement ?? default), keepNulls);
         return json.WrittenSpan.ToArray();
     }
 
-    private static void Write(ArrayBufferWriter<byte> json, JsonElement target, JsonElement patch, bool keepNulls)
+    private static void Write(ArrayBufferWriter<byte> json, List<Member> members, bool keepNulls)
     {
         var isFirst = true;
         json.Write("{"u8);
-        foreach (var member in Members(target, patch))
+        foreach (var member in members)
         {
             if (member.Patch.ValueKind == JsonValueKind.Null && !keepNulls)
             {
@@ -42,7 +45,7 @@ public static class MergePatch
                     json.Write(JsonMarshal.GetRawUtf8Value(member.Property.Value));
                     break;
                 case JsonValueKind.Object:
-                    Write(json, member.Target, member.Patch, keepNulls: false);
+                    Write(json, Members(member.Target, member.Patch, missing: default), keepNulls: false);
                     break;
                 default:
                     json.Write(JsonMarshal.GetRawUtf8Value(member.Patch));
@@ -53,13 +56,21 @@ public static class MergePatch
         json.Write("}"u8);
     }
 
-    private static List<Member> Members(JsonElement target, JsonElement patch)
+    private static List<Member> Members(JsonElement target, JsonElement patch, JsonElement missing)
     {
         var members = new List<Member>();
         var places = new Dictionary<string, int>(StringComparer.Ordinal);
         if (target.ValueKind == JsonValueKind.Object)
         {
             foreach (var property in target.EnumerateObject())
+            {
+                Place(property) = new Member(property, property.Value, default);
+            }
+        }
+
+        if (missing.ValueKind == JsonValueKind.Object)
+        {
+            foreach (var property in missing.EnumerateObject().Where(property => !places.ContainsKey(property.Name)))
             {
                 Place(property) = new Member(property, property.Value, default);
             }

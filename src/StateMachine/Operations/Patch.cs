@@ -21,11 +21,14 @@ public abstract partial record Operation
         bool MustExist,
         bool KeepNulls = false) : Operation(Table)
     {
+        /// <summary>A JSON object with what the row shows in columns that were added after it; may be empty.</summary>
+        public ReadOnlyMemory<byte> Missing { get; init; }
+
         internal override OperationKind Kind => OperationKind.Patch;
 
         internal override string Label => "patch";
 
-        internal override byte Format => FormatOf(Key);
+        internal override byte Format => Missing.IsEmpty ? FormatOf(Key) : EntryFormats.OfPatchedDefaults;
 
         internal override bool Grows => true;
 
@@ -34,31 +37,47 @@ public abstract partial record Operation
 
         internal static Patch Read(scoped ref SpanReader reader)
         {
-            var flags = reader.ReadFlags(2);
+            var flags = reader.ReadFlags(3);
             return new Patch(
                 reader.ReadTable(),
                 reader.ReadKey(),
                 reader.LongBytes("patch"),
                 MustExist: (flags & 1) != 0,
-                KeepNulls: (flags & 2) != 0);
+                KeepNulls: (flags & 2) != 0)
+            {
+                Missing = (flags & 4) == 0 ? default : reader.LongBytes("missing members"),
+            };
         }
 
         internal override void Write(ByteWriter writer)
         {
-            writer.WriteFlags(MustExist, KeepNulls);
+            writer.WriteFlags(MustExist, KeepNulls, !Missing.IsEmpty);
             writer.WriteTable(Table);
             writer.WriteKey(Key.Span);
             writer.LongBytes(Value.Span);
+            if (!Missing.IsEmpty)
+            {
+                writer.LongBytes(Missing.Span);
+            }
         }
 
-        internal override OperationResult? Evaluate(in OperationContext context) =>
-            context.Rows.Find(Table, Key.Span) is not { } row ? new OperationResult.Patched(Found: false, 0)
-            : Merge(context.Rows, Table, row, Value, KeepNulls) is { } version ? new OperationResult.Patched(Found: true, version)
-            : null;
+        internal override OperationResult? Evaluate(in OperationContext context)
+        {
+            if (context.Rows.Find(Table, Key.Span) is not { } row)
+            {
+                return new OperationResult.Patched(Found: false, 0);
+            }
+
+            return Merge(context.Rows, Table, row, Value, KeepNulls, Missing) is { } version
+                ? new OperationResult.Patched(Found: true, version)
+                : null;
+        }
 
         /// <summary>Writes a row with a patch merged in.</summary>
         /// <returns>The row's version; null when the transaction fails.</returns>
-        internal static long? Merge(Overlay rows, string table, Row row, ReadOnlyMemory<byte> with, bool keepNulls)
+        internal static long? Merge(
+            Overlay rows, string table, Row row, ReadOnlyMemory<byte> with, bool keepNulls,
+            ReadOnlyMemory<byte> missing = default)
         {
             using var target = UserJson.TryParse(row.Value);
             using var patch = UserJson.TryParse(with);
@@ -70,7 +89,7 @@ public abstract partial record Operation
                 return null;
             }
 
-            var merged = MergePatch.Apply(target.RootElement, patch.RootElement, keepNulls);
+            var merged = MergePatch.Apply(target.RootElement, patch.RootElement, keepNulls, missing);
             if (merged.Length > Transaction.MaximumMadeValueLength)
             {
                 rows.Fail(FailureKind.OutOfRange, "the row's value would be longer than 4 MiB");

@@ -18,7 +18,8 @@ internal sealed class MergePatchInput(OperationHead head, Operation.Patch stated
     public override Fault? Bind(Table table, Moment moment, out Operation bound)
     {
         var fault = PatchInput.Read(table.Definition, value, out var patch);
-        bound = stated with { Value = patch, KeepNulls = !table.Definition.IsFree };
+        var missing = fault is null ? PatchInput.MissingFor(table.Definition, value) : [];
+        bound = stated with { Value = patch, KeepNulls = !table.Definition.IsFree, Missing = missing };
         return fault?.In("value");
     }
 

@@ -121,7 +121,7 @@ internal sealed record TransactionInput(
                 return fault.In(operation.Place);
             }
 
-            bytes += (one as Operation.Put)?.Value.Length ?? 0;
+            bytes += (one as Operation.Put)?.Value.Length ?? (one as Operation.Patch)?.Missing.Length ?? 0;
             if (bytes > MostRowBytes)
             {
                 var detail = $"makes the rows, with their defaults, longer than {MostRowBytes} bytes together";

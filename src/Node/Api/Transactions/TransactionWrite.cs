@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
@@ -35,6 +36,9 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
     /// <summary>Whether an operation of either branch deletes a range.</summary>
     public static bool DeletesRange(TransactionInput input) =>
         input.Then.Any(IsRangeDelete) || input.Else.Any(IsRangeDelete);
+
+    private static ImmutableArray<Operation> ForCluster(RequestContext request, ImmutableArray<Operation> branch) =>
+        [.. branch.Select(one => one is Operation.Patch patch ? RowPatch.ForCluster(request, patch) : one)];
 
     private static bool IsRangeDelete(OperationInput operation) => operation is DeleteRangeInput;
 
@@ -82,6 +86,15 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
         }
 
         var fault = input.Bind(tables, new Moment(request.Node.Consensus.Clock.GetUtcNow()), out transaction);
+        if (tables.Values.Any(static table => table.Definition.MostAdded > 0))
+        {
+            transaction = transaction with
+            {
+                Then = ForCluster(request, transaction.Then),
+                Else = ForCluster(request, transaction.Else),
+            };
+        }
+
         if (tables.Values.Any(static table => !table.Definition.Sites.IsEmpty))
         {
             fault ??= SharedLimits.CheckBranch(rows, tables, transaction.Then, SharedLimits.MostItems)
