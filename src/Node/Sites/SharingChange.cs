@@ -1,7 +1,6 @@
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Versions;
-using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.Node.Sites;
 
