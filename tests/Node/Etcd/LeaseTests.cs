@@ -101,15 +101,8 @@ public sealed class LeaseTests
     {
         await using var node = await TestNode.LeaderAsync();
         var client = new EtcdClient(node);
-        node.Consensus.Answer = transaction =>
-        {
-            if (EntryCodec.FormatOf(transaction.Span) > 3)
-            {
-                return new Proposal.TooNew(4, 3);
-            }
-
-            return new Proposal.Done(node.Store.Apply(node.Store.Applied.Index + 1, 1, EntryCodec.ComposeEntry(default, 0, transaction))[0], node.Store.Applied.Index, 1, true);
-        };
+        node.Consensus.Answer =
+            transaction => EntryCodec.FormatOf(transaction.Span) > 3 ? new Proposal.TooNew(4, 3) : null;
 
         var refusal = await client.FailAsync("Lease/LeaseGrant", new LeaseGrantRequest { ID = 5, TTL = 60 });
         Assert.Equal((StatusCode.Unimplemented, true), (refusal.Code, refusal.Text.Contains("when all members run this version", StringComparison.Ordinal)));

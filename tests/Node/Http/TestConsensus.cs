@@ -27,8 +27,8 @@ internal sealed partial class TestConsensus(Member self, ImmutableArray<Member> 
     /// <summary>Happens when this node asks for a read index.</summary>
     public Action? BeforeReadIndex { get; set; }
 
-    /// <summary>Answers proposals instead of this leader.</summary>
-    public Func<ReadOnlyMemory<byte>, Proposal>? Answer { get; set; }
+    /// <summary>Answers proposals instead of this leader. A null answer leaves the proposal to the leader.</summary>
+    public Func<ReadOnlyMemory<byte>, Proposal?>? Answer { get; set; }
 
     /// <summary>Happens between what a node decides to propose and its place in the log.</summary>
     public Func<Task>? BeforeProposal { get; set; }
@@ -132,9 +132,9 @@ internal sealed partial class TestConsensus(Member self, ImmutableArray<Member> 
             await happens();
         }
 
-        if (Answer is { } answer)
+        if (Answer?.Invoke(transaction) is { } answer)
         {
-            return answer(transaction);
+            return answer;
         }
 
         if (Leadership.Role != Role.Leader)

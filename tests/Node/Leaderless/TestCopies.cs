@@ -96,6 +96,7 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
     private readonly string _name;
     private readonly IReadOnlyList<TestHolder> _all;
     private readonly IPlacementLog? _log;
+    private readonly Lock _applying = new();
     private ICopyDuties? _duties;
     private LeaderlessNode? _node;
 
@@ -166,10 +167,19 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
         return read(answer.AsMemory(Frame.HeadLength));
     }
 
-    public void Define(string definition) => Store.Do(
-        new Operation.Put(SystemTables.Tables, "carts"u8.ToArray(), Encoding.UTF8.GetBytes(definition), SystemTables.ContentType));
+    /// <summary>Applies the next entry. A placement's leader proposes in the background, beside the test.</summary>
+    public Outcome Apply(byte[] transaction)
+    {
+        lock (_applying)
+        {
+            return Store.DoEncoded(transaction);
+        }
+    }
 
-    public void Drop() => Store.Do(new Operation.Delete(SystemTables.Tables, "carts"u8.ToArray()));
+    public void Define(string definition) => Apply(new Operation.Put(
+        SystemTables.Tables, "carts"u8.ToArray(), Encoding.UTF8.GetBytes(definition), SystemTables.ContentType));
+
+    public void Drop() => Apply(new Operation.Delete(SystemTables.Tables, "carts"u8.ToArray()));
 
     public void Begin() => _node = new LeaderlessNode(
         new LeaderlessOptions(_name, _data)
@@ -291,6 +301,8 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
         await StopAsync();
         Store.Dispose();
     }
+
+    private void Apply(Operation operation) => Apply(EntryCodec.EncodeTransaction(Transaction.Of(operation)));
 
     private sealed class LinkWithoutRepairs(ICopyLink link) : ICopyLink
     {

@@ -183,8 +183,7 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
     {
         lock (_gate)
         {
-            return _nodes.Except(Lagging).Reverse().Select(
-                node => node.Store.DoEncoded(transaction)).ToList()[^1];
+            return _nodes.Except(Lagging).Reverse().Select(node => node.Apply(transaction)).ToList()[^1];
         }
     }
 }
