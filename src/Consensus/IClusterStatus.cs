@@ -16,6 +16,9 @@ public interface IClusterStatus
         }
     }
 
+    /// <summary>The state version of <see cref="Status"/> alone, which is cheap enough for each write.</summary>
+    int StateVersion { get; }
+
     /// <summary>What it has to say of itself to who measures, now. Made anew for each call; it may read from the log.</summary>
     ConsensusFigures Figures => ConsensusFigures.None;
 

@@ -35,6 +35,9 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
     public LeadershipInfo Leadership => _parts.Report.Leadership;
 
     /// <inheritdoc/>
+    public int StateVersion => _parts.Report.StateVersion;
+
+    /// <inheritdoc/>
     public ConsensusFigures Figures => _parts.Report.Figures;
 
     /// <inheritdoc/>

@@ -63,6 +63,9 @@ internal sealed class StatusReport(
         }
     }
 
+    /// <inheritdoc cref="IClusterStatus.StateVersion"/>
+    public int StateVersion => options.StateVersionOf(configurations.Newest(log).Configuration);
+
     /// <inheritdoc cref="IClusterStatus.Leadership"/>
     public LeadershipInfo Leadership
     {

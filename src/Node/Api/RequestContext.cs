@@ -1,5 +1,6 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Routing;
+using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
@@ -77,4 +78,7 @@ internal abstract class RequestContext
 
     /// <summary>Starts the time that the caller allows.</summary>
     public Deadline StartDeadline() => Deadline.Start(Wait, Node.Time);
+
+    /// <summary>The moment that a write through the log is bound to.</summary>
+    public Moment TakeMoment() => new(Node.Consensus.Clock.GetUtcNow()) { StateVersion = Node.Consensus.StateVersion };
 }

@@ -13,8 +13,6 @@ internal static class SiteIds
     public static ulong New(string site) =>
         (SiteNames.HashOf(site) << 32) | (uint)RandomNumberGenerator.GetInt32(1, int.MaxValue);
 
-    public static bool IsOf(ulong id, string site) => id >> 32 == SiteNames.HashOf(site);
-
     public static string Text(ulong id) => id.ToString("x16", CultureInfo.InvariantCulture);
 
     /// <summary>Reads 16 hexadecimal digits; null for any other text.</summary>

@@ -6,6 +6,9 @@ namespace RaftCluster.Node.Tables;
 /// <param name="Time">The leader's clock.</param>
 internal readonly record struct Moment(DateTimeOffset Time)
 {
+    /// <summary>The cluster's state version; 0 for a write that does not go through the log.</summary>
+    public int StateVersion { get; init; }
+
     /// <summary>The time as a row keeps it: RFC 3339, UTC, in microseconds.</summary>
     public string Now => Time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.ffffff'Z'", CultureInfo.InvariantCulture);
 

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Runtime.InteropServices;
 using System.Text.Json;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Tables;
 
@@ -32,8 +33,23 @@ internal static class PatchInput
         return null;
     }
 
+    /// <summary>Reads a patch into an operation that names only its row so far.</summary>
+    /// <returns>As <see cref="Read"/>.</returns>
+    public static Fault? Bind(TableDefinition definition, JsonElement json, Moment moment, ref Operation.Patch patch)
+    {
+        if (Read(definition, json, out var value) is { } fault)
+        {
+            return fault;
+        }
+
+        // No patch may raise the state version: that would end the way back to 0.2.0.
+        var missing = moment.StateVersion >= EntryFormats.OfPatchedDefaults ? MissingFor(definition, json) : [];
+        patch = patch with { Value = value, KeepNulls = !definition.IsFree, Missing = missing };
+        return null;
+    }
+
     /// <summary>The defaults of added columns that a valid patch merges into, as an object; empty for none.</summary>
-    public static byte[] MissingFor(TableDefinition definition, JsonElement json)
+    private static byte[] MissingFor(TableDefinition definition, JsonElement json)
     {
         ArrayBufferWriter<byte>? missing = null;
         foreach (var member in json.EnumerateObject())

@@ -47,11 +47,14 @@ public static class ExpiryLeases
             return default;
         }
 
-        var (told, logged) = (ExpiryOf(id, lease, rows.Time), ExpiryOf(id, lease));
-        return told.IsNever && rows.Find(SystemTables.Versions, place) is { } stored
-            && SharedRecord.ExpiriesOf(stored.Value.Span).Has(logged)
-            ? logged
-            : told;
+        var told = ExpiryOf(id, lease, rows.Time);
+        if (!told.IsNever || rows.Find(SystemTables.Versions, place) is not { } stored)
+        {
+            return told;
+        }
+
+        var due = ExpiryOf(id, lease);
+        return SharedRecord.ExpiriesOf(stored.Value.Span).Has(due) ? due : told;
     }
 
     /// <summary>

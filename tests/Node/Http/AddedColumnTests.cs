@@ -44,7 +44,7 @@ public sealed class AddedColumnTests
     private static async Task<TestNode> StartWithOldRowsAsync(int version)
     {
         var node = await TestNode.LeaderAsync();
-        node.Consensus.Shown = status => status with { StateVersion = version };
+        node.Consensus.StateVersion = version;
         await node.WriteAsync("PUT", Table, Before);
         await node.SetAsync("a", """{"n":1}""");
         await node.SetAsync("b", """{"n":1}""");

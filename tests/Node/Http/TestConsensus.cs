@@ -76,6 +76,8 @@ internal sealed partial class TestConsensus(Member self, ImmutableArray<Member> 
 
     public ConsensusStatus Status => Shown(Seen);
 
+    public int StateVersion { get; set; }
+
     /// <summary>Whether this follower has the leader propose plain writes, instead of sending it their requests.</summary>
     public bool ForwardsProposals { get; set; }
 
@@ -88,6 +90,7 @@ internal sealed partial class TestConsensus(Member self, ImmutableArray<Member> 
         [.. members.Concat(Joined).Select(member => new MemberStatus(new ConfiguredMember(member, MemberRole.Voter, Promotion.Auto), member == _self ? store.Applied.Index : null, null))])
     {
         IsDrained = IsDrained,
+        StateVersion = StateVersion,
     };
 
     public long LedTerm => Leadership is { Role: Role.Leader, Term: var term } ? term : 0;

@@ -132,7 +132,7 @@ internal static class CopyRowRequests
     {
         Context = request.Options.Copies?.Resolve,
         MayBranch = table.Definition.Conflicts == ConflictRule.Merge
-            && request.Node.Consensus.Status.StateVersion >= EntryFormats.OfBranches,
+            && request.Node.Consensus.StateVersion >= EntryFormats.OfBranches,
     };
 
     private static async ValueTask AnswerAsync(
@@ -163,7 +163,7 @@ internal static class CopyRowRequests
     /// <returns>The answer to the request, if it ends here or the leader has taken all of it; otherwise null.</returns>
     private static async ValueTask<Result?> RaiseStateVersionAsync(RequestContext request, Deadline deadline)
     {
-        if (request.Node.Consensus.Status.StateVersion >= EntryFormats.OfMovedExpiry)
+        if (request.Node.Consensus.StateVersion >= EntryFormats.OfMovedExpiry)
         {
             return null;
         }

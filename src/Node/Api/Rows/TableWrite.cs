@@ -17,7 +17,7 @@ internal abstract class TableWrite(string table) : Write
         return request.Node.Definitions.Find(rows, table, rows.Position.Revision) is not { } found ? Plan.Refuse(TableChecks.Absent(table))
             // It was made while this request came here.
             : found.Definition.Leaderless is not null ? Plan.Refuse(TableChecks.NeedsLeader(table, "table") with { Retryable = true })
-            : Prepare(request, found, new Moment(request.Node.Consensus.Clock.GetUtcNow()));
+            : Prepare(request, found, request.TakeMoment());
     }
 
     /// <summary>Decides what to propose.</summary>

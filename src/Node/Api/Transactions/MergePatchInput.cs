@@ -17,9 +17,9 @@ internal sealed class MergePatchInput(OperationHead head, Operation.Patch stated
     /// <inheritdoc/>
     public override Fault? Bind(Table table, Moment moment, out Operation bound)
     {
-        var fault = PatchInput.Read(table.Definition, value, out var patch);
-        var missing = fault is null ? PatchInput.MissingFor(table.Definition, value) : [];
-        bound = stated with { Value = patch, KeepNulls = !table.Definition.IsFree, Missing = missing };
+        var patch = stated;
+        var fault = PatchInput.Bind(table.Definition, value, moment, ref patch);
+        bound = patch;
         return fault?.In("value");
     }
 

@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
@@ -36,9 +35,6 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
     /// <summary>Whether an operation of either branch deletes a range.</summary>
     public static bool DeletesRange(TransactionInput input) =>
         input.Then.Any(IsRangeDelete) || input.Else.Any(IsRangeDelete);
-
-    private static ImmutableArray<Operation> ForCluster(RequestContext request, ImmutableArray<Operation> branch) =>
-        [.. branch.Select(one => one is Operation.Patch patch ? RowPatch.ForCluster(request, patch) : one)];
 
     private static bool IsRangeDelete(OperationInput operation) => operation is DeleteRangeInput;
 
@@ -85,16 +81,7 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
             tables.Add(name, table);
         }
 
-        var fault = input.Bind(tables, new Moment(request.Node.Consensus.Clock.GetUtcNow()), out transaction);
-        if (tables.Values.Any(static table => table.Definition.MostAdded > 0))
-        {
-            transaction = transaction with
-            {
-                Then = ForCluster(request, transaction.Then),
-                Else = ForCluster(request, transaction.Else),
-            };
-        }
-
+        var fault = input.Bind(tables, request.TakeMoment(), out transaction);
         if (tables.Values.Any(static table => !table.Definition.Sites.IsEmpty))
         {
             fault ??= SharedLimits.CheckBranch(rows, tables, transaction.Then, SharedLimits.MostItems)

@@ -27,7 +27,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
         (JsonValueKind.True, JsonTokenType.True), (JsonValueKind.False, JsonTokenType.False),
     ];
 
-    private readonly Moment _moment = new(request.Node.Consensus.Clock.GetUtcNow());
+    private readonly Moment _moment = request.TakeMoment();
     private readonly OrderedDictionary<string, Table?> _found = new(StringComparer.Ordinal);
     private readonly OrderedDictionary<string, UploadTable> _tables = new(StringComparer.Ordinal);
     private long _added;
