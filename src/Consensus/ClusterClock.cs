@@ -31,8 +31,11 @@ public sealed class ClusterClock(TimeProvider own, TimeSpan limit) : TimeProvide
     private (long Ahead, long Since)? _jump;
     private long _slept;
 
-    // Whether another node's clock ever agreed. Before that the steady clock only goes on from what may have been wrong from the start.
+    // Whether two wall clocks ever agreed with the time that counts. Before that it may have been wrong from the start.
     private bool _isConfirmed;
+
+    // The confirmed time that another node told last.
+    private long? _vouched;
 
     /// <inheritdoc/>
     public override long TimestampFrequency => own.TimestampFrequency;
@@ -51,6 +54,9 @@ public sealed class ClusterClock(TimeProvider own, TimeSpan limit) : TimeProvide
 
     /// <summary>How far the wall clock is ahead of the time that counts.</summary>
     public TimeSpan Error => Wall - GetUtcNow();
+
+    /// <summary>The time that counts, if two wall clocks have agreed with it.</summary>
+    internal DateTimeOffset? Confirmed => Volatile.Read(ref _isConfirmed) ? GetUtcNow() : null;
 
     /// <inheritdoc/>
     public override long GetTimestamp() => own.GetTimestamp();
@@ -78,14 +84,24 @@ public sealed class ClusterClock(TimeProvider own, TimeSpan limit) : TimeProvide
     /// <returns>How far it is ahead of the time that counts here.</returns>
     internal TimeSpan Observe(string node, DateTimeOffset clock, long askedAt)
     {
-        var now = Steady(own);
+        var wall = AheadOf(own, out var now);
         lock (_gate)
         {
             // As near to this node's time as the answer's way allows.
             var ahead = Math.Clamp(_ahead, clock.UtcTicks - now, clock.UtcTicks - Math.Min(now, ToTicks(own, askedAt)));
             _others[node] = new Heard(ahead, now);
-            _isConfirmed |= Apart(ahead, _ahead) <= _limit;
+            _isConfirmed = _isConfirmed || Agreeing(wall, now) >= 2;
             return TimeSpan.FromTicks(ahead - _ahead);
+        }
+    }
+
+    /// <summary>Takes note of another node's <see cref="Confirmed"/> time.</summary>
+    internal void ObserveConfirmed(DateTimeOffset time)
+    {
+        var now = Steady(own);
+        lock (_gate)
+        {
+            _vouched = time.UtcTicks - now;
         }
     }
 
@@ -100,6 +116,13 @@ public sealed class ClusterClock(TimeProvider own, TimeSpan limit) : TimeProvide
     private static long ToTicks(TimeProvider own, long timestamp) => own.GetElapsedTime(0, timestamp).Ticks;
 
     private static long Apart(long one, long other) => Math.Abs(one - other);
+
+    /// <summary>How many wall clocks agree with the time that counts.</summary>
+    private int Agreeing(long wall, long now) => _others.Values
+        .Where(heard => now - heard.At <= Remembered.Ticks)
+        .Select(static heard => heard.Ahead)
+        .Append(wall)
+        .Count(ahead => Apart(ahead, _ahead) <= _limit);
 
     private long Judge(long wall, long now)
     {
@@ -147,14 +170,14 @@ public sealed class ClusterClock(TimeProvider own, TimeSpan limit) : TimeProvide
 
     private long StepBy(long now) => Math.Max(0, now - _readAt) / Slowness;
 
-    /// <summary>What the clocks in the middle say: the others', and the time that counted here so far. Null when nobody was heard lately.</summary>
+    /// <summary>The median of the others' clocks and this node's time. Null when nobody was heard lately.</summary>
     private long? Middle(long wall, long now)
     {
-        Span<long> said = stackalloc long[_others.Count <= 64 ? _others.Count + 2 : 0];
+        Span<long> said = stackalloc long[_others.Count <= 64 ? _others.Count + 1 : 0];
         var count = 0;
         foreach (var (ahead, at) in _others.Values)
         {
-            if (now - at <= Remembered.Ticks && count < said.Length - 2)
+            if (now - at <= Remembered.Ticks && count < said.Length - 1)
             {
                 said[count++] = ahead;
             }
@@ -165,15 +188,22 @@ public sealed class ClusterClock(TimeProvider own, TimeSpan limit) : TimeProvide
             return null;
         }
 
-        said[count++] = _ahead;
-        if (count % 2 == 0)
+        said[count++] = _isConfirmed ? _ahead : wall;
+        said[..count].Sort();
+        var (earlier, later) = (said[(count - 1) / 2], said[count / 2]);
+        return Math.Clamp(BreakTie(earlier, later, wall, now), earlier, later);
+    }
+
+    /// <summary>Decides between the two clocks in the middle.</summary>
+    private long BreakTie(long earlier, long later, long wall, long now)
+    {
+        if (_isConfirmed || later - earlier <= _limit)
         {
-            said[count++] = wall;
+            return wall;
         }
 
-        said = said[..count];
-        said.Sort();
-        return said[count / 2];
+        // Nothing speaks for this machine's clock. History never goes back, so a time that is too early does less harm.
+        return _vouched ?? (History().UtcTicks - now - earlier > _limit ? later : earlier);
     }
 
     [StructLayout(LayoutKind.Auto)]

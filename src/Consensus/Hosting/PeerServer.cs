@@ -102,7 +102,8 @@ internal sealed partial class PeerServer(
         try
         {
             var protocol = identity.Protocols.With(hello.Protocols)!.Value;
-            var welcome = new Frame.WelcomeBody(clocks.Now, protocol, identity.StateVersion, identity.Lineage());
+            var welcome = new Frame.WelcomeBody(
+                clocks.Now, protocol, identity.StateVersion, identity.Lineage(), clocks.Confirmed);
             await output.WriteAsync(Frame.Welcome(welcome)).ConfigureAwait(false);
             while (await ReadAsync(input, connection.ConnectionClosed).ConfigureAwait(false) is { } frame)
             {

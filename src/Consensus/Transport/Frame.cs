@@ -92,7 +92,9 @@ internal static class Frame
     /// <param name="Protocol">The protocol of this connection.</param>
     /// <param name="StateVersion">The newest entries that it can apply.</param>
     /// <param name="Lineage">What it knows of its history.</param>
-    public readonly record struct WelcomeBody(long Clock, ushort Protocol, int StateVersion, Lineage Lineage = default);
+    /// <param name="Time">The time that counts there, if two wall clocks have agreed with it; else 0.</param>
+    public readonly record struct WelcomeBody(
+        long Clock, ushort Protocol, int StateVersion, Lineage Lineage = default, long Time = 0);
 
     public static byte[] Hello(in HelloBody hello)
     {
@@ -173,14 +175,15 @@ internal static class Frame
         FrameKind.Welcome,
         [
             welcome.Clock, welcome.Protocol, welcome.StateVersion,
-            welcome.Lineage.Began, welcome.Lineage.Reached, welcome.Lineage.Unwritten,
+            welcome.Lineage.Began, welcome.Lineage.Reached, welcome.Lineage.Unwritten, welcome.Time,
         ]);
 
     public static WelcomeBody ReadWelcome(ReadOnlySpan<byte> body)
     {
         var reader = new FrameReader(body);
         return new WelcomeBody(
-            reader.Int64(), checked((ushort)reader.Int64()), checked((int)reader.Int64()), ReadLineage(ref reader));
+            reader.Int64(), checked((ushort)reader.Int64()), checked((int)reader.Int64()), ReadLineage(ref reader),
+            reader.Remaining > 0 ? reader.Int64() : 0);
     }
 
     public static byte[] Text(FrameKind kind, string message)

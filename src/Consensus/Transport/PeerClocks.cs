@@ -14,6 +14,9 @@ internal sealed partial class PeerClocks(ClusterClock clock, TimeSpan limit, ILo
     /// <summary>This machine's wall clock, in milliseconds since 1970.</summary>
     public long Now => clock.Wall.ToUnixTimeMilliseconds();
 
+    /// <summary>The time that counts, in milliseconds since 1970; 0 until two wall clocks agreed with it.</summary>
+    public long Confirmed => clock.Confirmed?.ToUnixTimeMilliseconds() ?? 0;
+
     /// <summary>How many of the nodes that were heard have a clock that is near the time that counts.</summary>
     public int Near => _far.Values.Count(static isFar => !isFar);
 
@@ -24,11 +27,17 @@ internal sealed partial class PeerClocks(ClusterClock clock, TimeSpan limit, ILo
     /// <param name="peer">Its id.</param>
     /// <param name="said">Its clock, in milliseconds since 1970, some time between the question and its answer; 0 when it did not say.</param>
     /// <param name="askedAt"><see cref="Asked"/> at the question.</param>
-    public void Observe(string peer, long said, long askedAt)
+    /// <param name="confirmed">Its <see cref="Confirmed"/>; 0 when it did not say.</param>
+    public void Observe(string peer, long said, long askedAt, long confirmed = 0)
     {
-        if (said <= 0 || said > DateTimeOffset.MaxValue.ToUnixTimeMilliseconds())
+        if (!IsTime(said))
         {
             return;
+        }
+
+        if (IsTime(confirmed))
+        {
+            clock.ObserveConfirmed(DateTimeOffset.FromUnixTimeMilliseconds(confirmed));
         }
 
         var ahead = clock.Observe(peer, DateTimeOffset.FromUnixTimeMilliseconds(said), askedAt);
@@ -58,6 +67,8 @@ internal sealed partial class PeerClocks(ClusterClock clock, TimeSpan limit, ILo
             Log.Right(logger);
         }
     }
+
+    private static bool IsTime(long said) => said > 0 && said <= DateTimeOffset.MaxValue.ToUnixTimeMilliseconds();
 
     private static partial class Log
     {

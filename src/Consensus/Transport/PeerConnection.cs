@@ -248,7 +248,7 @@ internal sealed partial class PeerConnection(
             var welcome = Frame.ReadWelcome(body.Span);
             connecting.Lineage = welcome.Lineage;
             host.Found(connecting.Remote);
-            clocks.Observe(to.Id, welcome.Clock, sentAt);
+            clocks.Observe(to.Id, welcome.Clock, sentAt, welcome.Time);
             welcomed(welcome);
             return connecting;
         }

@@ -56,7 +56,7 @@ internal sealed class NodeSession(NodeServices node)
     /// <returns>Whether there is one.</returns>
     public async ValueTask<bool> HasLeaderSoonAsync(TimeSpan election, Deadline deadline)
     {
-        var left = election - (node.Freshness.Staleness ?? node.Time.GetUtcNow() - node.Diagnosis.StartedAt);
+        var left = election - (node.Freshness.Staleness ?? node.Diagnosis.Now - node.Diagnosis.StartedAt);
         if (left <= TimeSpan.Zero)
         {
             return node.Consensus.Leadership.Leader is not null;

@@ -9,6 +9,9 @@ internal sealed class NodeDiagnosis(TimeProvider time)
     /// <summary>When the node started.</summary>
     public DateTimeOffset StartedAt { get; } = time.GetUtcNow();
 
+    /// <summary>This machine's wall clock, right or wrong.</summary>
+    public DateTimeOffset Now => time.GetUtcNow();
+
     /// <summary>How long the log's syncs took: what a write waits for on this disk.</summary>
     public LatencyWindow Syncs { get; } = new();
 

@@ -38,7 +38,7 @@ internal sealed partial class NodeHost
     /// <param name="backups">Who makes backups.</param>
     /// <param name="checkWritable">Tries the data folder: what is wrong with it, or null.</param>
     /// <param name="logging">Where it logs.</param>
-    /// <param name="time">The clock.</param>
+    /// <param name="time">The cluster's clock, which one wrong machine does not move.</param>
     /// <param name="space">The room on its disk; null when it is not watched.</param>
     /// <param name="diagnosis">What it measures of itself; null for a new one.</param>
     /// <param name="audit">Where what administrators ask for is written; null for nowhere.</param>

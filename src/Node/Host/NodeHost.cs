@@ -152,7 +152,8 @@ internal sealed partial class NodeHost(
             var history = new History(options.ClusterId, folder.Identity.Epoch);
             using var backups = new BackupSource(options, history, consensus, store, consensus, consensus.Clock) { GatherCopies = leaderless.GatherAsync };
             await using var api = await StartApiAsync(
-                options, history, consensus, store, leases, backups, folder.CheckWritable, logging, time, space, diagnosis, audit, connections, leaderless);
+                options, history, consensus, store, leases, backups, folder.CheckWritable, logging, consensus.Clock,
+                space, diagnosis, audit, connections, leaderless);
             await consensus.StartAsync();
             leases.Start();
             await using var retention = new HistoryRetention(

@@ -44,7 +44,7 @@ public sealed partial class LeaseKeeper
         using var view = _store.Read();
         foreach (var (id, created, deadline) in ExpiryLeases.Replicated(view).TakeWhile(_ => !tenure.IsOver))
         {
-            var left = TimeSpan.FromMicroseconds(deadline) - (_time.GetUtcNow() - DateTimeOffset.UnixEpoch);
+            var left = TimeSpan.FromMicroseconds(deadline) - (_consensus.Clock.GetUtcNow() - DateTimeOffset.UnixEpoch);
             lock (_gate)
             {
                 tenure.Book.Shorten(id, created, Now + (left > _grace ? left : _grace));

@@ -33,6 +33,27 @@ public sealed class ClockJumpTests
         }
     }
 
+    [Fact]
+    public async Task A_node_that_starts_a_day_ahead_beside_one_other_takes_its_time()
+    {
+        await using var cluster = await TestCluster.StartAsync(3);
+        var right = await cluster.LeaderAsync(Cancellation);
+        var others = cluster.Running.Where(id => id != right.Status.Self.Id).ToArray();
+        await cluster.StopAsync(others[0]);
+        await cluster.StopAsync(others[1]);
+        cluster.Time = new JumpingTime { Ahead = TimeSpan.FromDays(1) };
+        await cluster.StartAsync(others[0]);
+        while (await cluster.LeaderAsync(Cancellation) is var leader && leader != cluster[others[0]])
+        {
+            _ = await leader.HandOverAsync(others[0], Cancellation);
+        }
+
+        await WriteAsync(cluster[others[0]], "a");
+
+        var written = DateTimeOffset.UnixEpoch.AddMicroseconds(cluster.Rows(others[0]).Applied.Time);
+        Assert.InRange(written - DateTimeOffset.UtcNow, TimeSpan.FromHours(-1), TimeSpan.FromHours(1));
+    }
+
     private static async Task WriteAsync(ConsensusNode leader, string value) =>
         Assert.IsType<Proposal.Done>(await leader.ProposeAsync(TestCluster.Put("a", value), Durability.Quorum, Cancellation));
 

@@ -88,6 +88,55 @@ public sealed class ClusterClockTests
         Assert.Equal(TimeSpan.FromDays(3), clock.Error);
     }
 
+    [Theory]
+    [MemberData(nameof(Jumps))]
+    public void Of_two_clocks_that_differ_the_confirmed_time_counts(string jump)
+    {
+        var wrong = TimeSpan.Parse(jump, CultureInfo.InvariantCulture);
+        var right = new ClusterClock(_own, Limit);
+        right.ObserveConfirmed(Noon);
+        Hear(right, Noon + wrong, "n2");
+        Assert.Equal(Noon, right.GetUtcNow());
+
+        _own.Jump(wrong);
+        var off = new ClusterClock(_own, Limit);
+        off.ObserveConfirmed(Noon);
+        Hear(off, Noon, "n2");
+        Assert.Equal(Noon, off.GetUtcNow());
+    }
+
+    [Theory]
+    [MemberData(nameof(Jumps))]
+    public void Of_two_new_clocks_the_earlier_counts_unless_history_is_past_it(string jump)
+    {
+        var wrong = TimeSpan.Parse(jump, CultureInfo.InvariantCulture);
+        var right = new ClusterClock(_own, Limit) { History = () => Noon };
+        Hear(right, Noon + wrong, "n2");
+        Assert.Equal(Noon, right.GetUtcNow());
+
+        _own.Jump(wrong);
+        var off = new ClusterClock(_own, Limit) { History = () => Noon };
+        Hear(off, Noon, "n2");
+        Assert.Equal(Noon, off.GetUtcNow());
+    }
+
+    [Fact]
+    public void A_time_taken_from_one_node_gives_way_to_a_majority()
+    {
+        var clock = new ClusterClock(_own, Limit);
+        var behind = Noon - TimeSpan.FromHours(1);
+        for (var answer = 0; answer < 2; answer++)
+        {
+            Hear(clock, behind, "n2");
+            Assert.Equal((behind, null), (clock.GetUtcNow(), clock.Confirmed));
+        }
+
+        Hear(clock, Noon, "n3");
+        Assert.Equal(Noon, clock.GetUtcNow());
+        Hear(clock, Noon, "n3");
+        Assert.Equal(Noon, clock.Confirmed);
+    }
+
     [Fact]
     public void Another_nodes_wrong_clock_changes_nothing()
     {

@@ -58,13 +58,15 @@ public sealed class FrameTests
             new ProtocolRange(4, 5), 0xFEED_BEEF, PeerChannel.Votes, 1_795_000_000_000, "n1", "n22", 1L << 40, 3,
             new Lineage(7, 9, 2));
         Assert.Equal(hello, Frame.ReadHello(Frame.Hello(hello).AsSpan(Frame.HeadLength)));
-        var welcome = new Frame.WelcomeBody(1_795_000_000_000, 4, 3, new Lineage(7, 9, 2));
+        var welcome = new Frame.WelcomeBody(1_795_000_000_000, 4, 3, new Lineage(7, 9, 2), 1_794_000_000_000);
         Assert.Equal(welcome, Frame.ReadWelcome(Frame.Welcome(welcome).AsSpan(Frame.HeadLength)));
 
         // Protocol 7 states no lineage.
         var older = Frame.ReadHello(Frame.Hello(hello).AsSpan()[Frame.HeadLength..^24]);
         Assert.Equal(hello with { Lineage = default }, older);
-        Assert.Equal(default, Frame.ReadWelcome(Frame.Welcome(welcome).AsSpan()[Frame.HeadLength..^24]).Lineage);
+        Assert.Equal(
+            welcome with { Lineage = default, Time = 0 },
+            Frame.ReadWelcome(Frame.Welcome(welcome).AsSpan()[Frame.HeadLength..^32]));
 
         // What a later version adds comes behind.
         Assert.Equal(hello, Frame.ReadHello([.. Frame.Hello(hello).AsSpan(Frame.HeadLength), 1, 2, 3]));

@@ -192,7 +192,12 @@ public sealed class SharedExpiryTests
         {
             var (time, lease) = (new ManualTime(), Find(site, "k")!.Lease);
             time.Advance(TimeSpan.FromMicroseconds(DeadlineOf(site, "k")) - TimeSpan.FromSeconds(secondsToDeadline));
-            await using var keeper = new LeaseKeeper(site.Consensus, site.Store, time);
+
+            // The cluster's clock counts. This machine's says 1970.
+            var (machine, member) = (new ManualTime(), TestNode.Members(1)[0]);
+            var leader = new TestConsensus(member, [member], site.Store, machine) { Clock = time };
+            await using var keeper = new LeaseKeeper(leader, site.Store, machine);
+            leader.Lead();
             keeper.Start();
             await UntilAsync(() => Task.FromResult(keeper.Peek(lease) == TimeSpan.FromSeconds(secondsLeft)));
         }
@@ -209,7 +214,7 @@ public sealed class SharedExpiryTests
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");
         var (time, member) = (new ManualTime(), TestNode.Members(1)[0]);
-        var replaying = new TestConsensus(member, [member], eu.Store, time) { IsCutOff = true };
+        var replaying = new TestConsensus(member, [member], eu.Store, time) { IsCutOff = true, Clock = time };
         await using var keeper = new LeaseKeeper(replaying, eu.Store, time);
         keeper.Start();
         replaying.Lead();

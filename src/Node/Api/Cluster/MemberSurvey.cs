@@ -40,7 +40,8 @@ internal sealed class MemberSurvey
     }
 
     private static async Task<(DateTimeOffset At, MemberReply[] Replies)> MakeAsync(NodeServices node, ViewSource fetch) =>
-        (node.Time.GetUtcNow(), await Task.WhenAll(node.Consensus.Status.Members.Select(member => AskAsync(node, member, fetch))));
+        (node.Diagnosis.Now,
+            await Task.WhenAll(node.Consensus.Status.Members.Select(member => AskAsync(node, member, fetch))));
 
     private static async Task<MemberReply> AskAsync(NodeServices node, MemberStatus status, ViewSource fetch)
     {

@@ -53,7 +53,7 @@ internal static class NodeView
         return new(
             options.Node, Product.Version, ProtocolRange.Newest,
             RuntimeInformation.FrameworkDescription, RuntimeInformation.OSDescription, Environment.ProcessorCount,
-            api.Diagnosis.StartedAt, api.Time.GetUtcNow(), NodeDiagnosis.ClockSource(),
+            api.Diagnosis.StartedAt, api.Diagnosis.Now, NodeDiagnosis.ClockSource(),
             Sync: LatencyBody.Of(api.Diagnosis.Syncs.Read()),
             Peers: [.. peers.Select(peer => new PeerBody(peer.Member.Id, LatencyBody.Of(peer.RoundTrips?.Read())))],
             History: new(history.Oldest, history.Newest, history.OldestAt),
