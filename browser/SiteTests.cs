@@ -46,6 +46,8 @@ public sealed class SiteTests
             await Task.Delay(50, Stage.Cancellation);
         }
 
+        using var before = System.Text.Json.JsonDocument.Parse(await home.ReadAsync("/v1/tables/seats/rows"));
+        var lease = $"\"lease\":{before.RootElement.GetProperty("items")[0].GetProperty("lease")},";
         await stage.ShowAsync(stage.Leader, "row/seats/7");
         await Assertions.Expect(stage.Page.Locator(".facts")).ToContainTextAsync("with lease");
         await stage.Page.Locator("#value").FillAsync("""{"by":"ada"}""");
@@ -53,7 +55,7 @@ public sealed class SiteTests
         await stage.SaysAsync("Saved");
 
         var rows = await home.ReadAsync("/v1/tables/seats/rows");
-        Assert.All(["\"by\":\"ada\"", "\"ttlMs\":"], part => Assert.Contains(part, rows, StringComparison.Ordinal));
+        Assert.All(["\"by\":\"ada\"", lease], part => Assert.Contains(part, rows, StringComparison.Ordinal));
         stage.NothingIsWrong();
     }
 }

@@ -84,6 +84,35 @@ public sealed class HomeRequestTests
     }
 
     [Fact]
+    public async Task Update_away_from_the_home_leaves_the_row_on_its_lease()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(HomeAt("eu"), eu, us);
+        await us.WriteAsync("PUT", $"{Row}?ttl=1h", """{"n":1}""");
+        var (here, there) = ((await us.GetAsync(Row))["Raft-Lease"], (await eu.GetAsync(Row))["Raft-Lease"]);
+        Assert.NotEqual(here, there);
+
+        using var client = new RaftCluster.Client.RaftClusterClient(us.Self.Url);
+        await client.Table("t").UpdateAsync(
+            "k", _ => """{"n":2}"""u8.ToArray(), new() { Patience = TimeSpan.FromMinutes(1) },
+            TestContext.Current.CancellationToken);
+        var (read, atHome) = (await us.GetAsync(Row), await eu.GetAsync(Row));
+        Assert.Equal(("""{"n":2}""", here, there), (atHome.Text, read["Raft-Lease"], atHome["Raft-Lease"]));
+
+        string[] headers = [$"If-Match: {read["ETag"]}", Patiently];
+        Assert.Equal("lease", (await us.SendAsync("PUT", $"{Row}?lease={here}", "{}", Patiently)).Field);
+        Assert.Equal("lease", (await us.SendAsync("PUT", $"{Row}?lease={there}", "{}", headers)).Field);
+        for (var attempt = 0; attempt < 2; attempt++)
+        {
+            await us.WriteAsync("PUT", $"{Row}?lease={here}", "{}", headers[0], "Idempotency-Key: a");
+        }
+
+        Assert.Equal(412, (await us.SendAsync("PUT", $"{Row}?lease={here}", "{}", headers)).Status);
+        Assert.Equal("3", (await eu.GetAsync(Row))["Raft-Version"]);
+    }
+
+    [Fact]
     public async Task Write_is_applied_once_when_its_home_moves_between_its_tries()
     {
         await using var eu = await StartAsync("eu");

@@ -32,6 +32,12 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
     /// <summary>The home can't be asked.</summary>
     public static Problem Away(string why) => new(ProblemCode.NotHome, why) { Retryable = true };
 
+    /// <summary>Refuses a lease that means nothing at the home.</summary>
+    public static Problem ForeignLease(SiteRow site) => Problem.Malformed(
+        "lease",
+        $"lease is of this cluster, and the row is written at the site {site.Name}: use ttl. To keep the row's ttl, "
+        + "send the lease and the If-Match of one read");
+
     /// <summary>Answers a read that wants the row as its home has it.</summary>
     public async ValueTask ReadAsync()
     {
@@ -174,7 +180,19 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
 
     private async ValueTask WriteAtAsync(SiteRow site, bool isRetry, Deadline deadline)
     {
+        if (channel.Lease != 0 && request.Options.When.Kind != PreconditionKind.RevisionIn)
+        {
+            await request.RefuseAsync(ForeignLease(site));
+            return;
+        }
+
         var (when, refusal) = HasTags ? await TranslateAsync(site, deadline) : (request.Options.When, null);
+        var lease = 0L;
+        if (refusal is null && channel.Lease != 0)
+        {
+            (lease, refusal) = await TranslateLeaseAsync(site, when, deadline);
+        }
+
         if (refusal is not null && !(isRetry && refusal.Code == ProblemCode.PreconditionFailed))
         {
             await request.RefuseAsync(refusal);
@@ -183,7 +201,7 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
 
         // What breaks the condition of a retry may be its own first try, which only the home can tell.
         var before = Find(_route.Key);
-        var reply = await channel.SendAsync(site, refusal is null ? when : _never, deadline);
+        var reply = await channel.SendAsync(site, refusal is null ? when : _never, deadline, lease);
         await (refusal is not null && reply.Outcome == HomeOutcome.Unmet
             ? request.RefuseAsync(refusal)
             : ConcludeAsync(site, reply, before, deadline));
@@ -224,6 +242,27 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
             (false, true) => (default, unmet),
             (false, false) => (Precondition.None, null),
         };
+    }
+
+    /// <summary>
+    /// Each site has its own id for the lease of a row's <c>ttl</c>. Finds the home's, if the request names the lease
+    /// that the row is on here.
+    /// </summary>
+    private async ValueTask<(long Lease, Problem? Refusal)> TranslateLeaseAsync(
+        SiteRow site, Precondition when, Deadline deadline)
+    {
+        var there = await channel.LookAsync(site, withVersion: false, deadline);
+        if (there.Outcome is not (HomeOutcome.Done or HomeOutcome.Absent))
+        {
+            return (0, NotDone(site, there));
+        }
+
+        if (Find(_route.Key) is not { } row || !request.Options.When.Accepts(row.Revision) || !when.Accepts(there.Tag))
+        {
+            return (0, Overtaken(site));
+        }
+
+        return row.Lease == channel.Lease && there.Lease != 0 ? (there.Lease, null) : (0, ForeignLease(site));
     }
 
     private async ValueTask ConcludeAsync(SiteRow site, HomeReply reply, Row? before, Deadline deadline)

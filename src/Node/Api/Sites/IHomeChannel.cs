@@ -8,8 +8,11 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal interface IHomeChannel
 {
-    /// <summary>Sends the request to a site, with a condition in that site's revisions.</summary>
-    ValueTask<HomeReply> SendAsync(SiteRow site, Precondition when, Deadline deadline);
+    /// <summary>The lease of this cluster that the request names; 0 for none.</summary>
+    long Lease { get; }
+
+    /// <summary>Sends the request to a site, with a condition in that site's revisions, and a lease of it.</summary>
+    ValueTask<HomeReply> SendAsync(SiteRow site, Precondition when, Deadline deadline, long lease = 0);
 
     /// <summary>Asks a site for the row's revision there, and for the id of its version if that is wanted.</summary>
     ValueTask<HomeReply> LookAsync(SiteRow site, bool withVersion, Deadline deadline);
@@ -68,6 +71,9 @@ internal record HomeReply(HomeOutcome Outcome, string Why)
 
     /// <summary>The row's revision at that site; 0 for none.</summary>
     public long Tag { get; init; }
+
+    /// <summary>The lease that the row is on at that site; 0 for none.</summary>
+    public long Lease { get; init; }
 
     /// <summary>The id that the row's version has at all sites; null when it was not asked for.</summary>
     public string? Version { get; init; }

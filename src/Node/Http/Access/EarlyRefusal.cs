@@ -64,6 +64,7 @@ internal static class EarlyRefusal
     /// <summary>Of what is told by the request's body, or is about no rows.</summary>
     public static Problem? OfNone(Call call, Caller caller) => null;
 
-    private static long LeaseNamed(Call call) =>
+    /// <summary>The lease that a request names; 0 for none, and for what is no id.</summary>
+    public static long LeaseNamed(Call call) =>
         QueryParameters.Read(call.Target.Query, out var query) is null && query.Take("lease") is { } text ? Numbers.Read(text, 1, long.MaxValue) ?? 0 : 0;
 }

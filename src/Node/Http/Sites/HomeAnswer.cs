@@ -46,6 +46,9 @@ internal sealed record HomeAnswer(int Status, byte[] Body, HomeOutcome Outcome, 
                 ? conflicts.First()
                 : null,
             Tag = tag ?? 0,
+            Lease = answer.Headers.TryGetValues(HeaderNames.Lease, out var lease)
+                ? Numbers.Read(lease.First(), 1, long.MaxValue) ?? 0
+                : 0,
             IsReplayed = answer.Headers.Contains(HeaderNames.Replayed),
         };
     }

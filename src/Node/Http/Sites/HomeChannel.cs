@@ -3,6 +3,7 @@ using System.Net;
 using System.Text;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Sites;
 using RaftCluster.StateMachine;
 
@@ -26,8 +27,11 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
     };
 
     /// <inheritdoc/>
-    public ValueTask<HomeReply> SendAsync(SiteRow site, Precondition when, Deadline deadline) =>
-        ExchangeAsync(site, call.Method, Path + Query(), HeadersFor(site, when), deadline);
+    public long Lease => row is null ? 0 : EarlyRefusal.LeaseNamed(call);
+
+    /// <inheritdoc/>
+    public ValueTask<HomeReply> SendAsync(SiteRow site, Precondition when, Deadline deadline, long lease = 0) =>
+        ExchangeAsync(site, call.Method, Path + Query(lease), HeadersFor(site, when), deadline);
 
     /// <inheritdoc/>
     public ValueTask<HomeReply> LookAsync(SiteRow site, bool withVersion, Deadline deadline) => withVersion
@@ -169,14 +173,16 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
         return headers;
     }
 
-    private string Query()
+    private string Query(long lease)
     {
         var kept = call.Target.Query.Split('&', StringSplitOptions.RemoveEmptyEntries)
             .Select(static pair =>
                 pair.Split('=', 2).Select(static text => PercentEncoding.DecodeQuery(text) ?? "").ToArray())
             .Where(static pair => !RequestOptionNames.Parameters.TryGetValue(pair[0], out var stated)
                 || IsPassedOn(stated.Term))
-            .Select(static pair => string.Join('=', pair.Select(Uri.EscapeDataString)));
+            .Where(pair => row is null || pair[0] != "lease")
+            .Select(static pair => string.Join('=', pair.Select(Uri.EscapeDataString)))
+            .Concat(lease == 0 ? [] : [string.Create(CultureInfo.InvariantCulture, $"lease={lease}")]);
         return string.Join('&', kept) is { Length: > 0 } query ? $"?{query}" : "";
     }
 }

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Text;
 using System.Text.Json.Nodes;
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Http.Access;
 
 namespace RaftCluster.Node.Http.Sites;
 
@@ -70,10 +71,10 @@ internal static class HomeRequest
     private static async ValueTask AnswerAsync(Call call, HomeRoute route, Handler here)
     {
         var problem = RequestAccess.OfKeys(call, StateMachine.TouchedKeys.Row(route.Table, route.Key, call.MayChange));
-        if (problem is null && route.Site is { } site && call.Query.Has("lease"))
+        if (problem is null && route.Site is { } site && call.Query.Has("lease")
+            && (!HttpMethods.IsPut(call.Method) || EarlyRefusal.LeaseNamed(call) == 0))
         {
-            problem = Problem.Malformed(
-                "lease", $"lease is of this cluster, and the row is written at the site {site.Name}: use ttl");
+            problem = HomeWrite.ForeignLease(site);
         }
 
         byte[] body = [];
