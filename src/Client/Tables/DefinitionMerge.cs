@@ -42,7 +42,9 @@ internal static class DefinitionMerge
         var merged = (JsonObject)before.DeepClone();
         foreach (var (name, value) in wanted)
         {
-            if (value is not null && !TableDefinition.ReportedMembers.Contains(name))
+            // Any quota is lower than none. Nobody makes kv, so a definition of it can only mean its first quota.
+            var wouldLimit = name is "maxRows" or "maxBytes" && before[name] is null && found["builtIn"] is null;
+            if (value is not null && !wouldLimit && !TableDefinition.ReportedMembers.Contains(name))
             {
                 merged[name] = name == "columns"
                     ? Columns(there, stated!, isOlder)
@@ -77,7 +79,7 @@ internal static class DefinitionMerge
             ("name" or "key" or "conflicts", _, _) => wanted,
             ("maxRows" or "maxBytes", _, _) => isOlder || Number(wanted) < Number(found) ? found : wanted,
             ("sites", JsonArray there, JsonArray stated) => Sites(there, stated),
-            ("leaderless", JsonObject there, JsonObject stated) => Terms(there, stated),
+            // Among these is "leaderless": a term that it leaves out has a default, on which its clients count too.
             _ => found,
         };
 
@@ -85,22 +87,6 @@ internal static class DefinitionMerge
     {
         var added = wanted.Where(site => !found.Any(known => JsonNode.DeepEquals(known, site)));
         return [.. found.Concat(added).Select(static site => site?.DeepClone())];
-    }
-
-    /// <summary>The terms of a table without a leader, with those that it did not state.</summary>
-    private static JsonObject Terms(JsonObject found, JsonObject wanted)
-    {
-        var merged = (JsonObject)found.DeepClone();
-        foreach (var (name, value) in wanted)
-        {
-            // The node leaves out what is false.
-            if (value is not null && value.GetValueKind() is not JsonValueKind.False)
-            {
-                merged.TryAdd(name, value.DeepClone());
-            }
-        }
-
-        return merged;
     }
 
     private static JsonArray Columns(

@@ -26,7 +26,8 @@ public partial class TableCatalog
     /// start in any order, and none takes away a column, or what a column may hold, that another has added.
     /// </summary>
     /// <remarks>
-    /// Sharing, homes and quorums stay as they are, and a quota is never lowered.
+    /// A table that is there keeps its homes and all of <see cref="TableDefinition.Leaderless"/>, also the defaults.
+    /// It gains the sites that it lacks. Its quota may rise, but is never lowered, and it gets none if it has none.
     /// A definition that was read from the cluster, and one that is written on <see cref="Precondition.AtRevision"/>,
     /// take the place of the one that is there, as by <see cref="ReplaceAsync(string, TableDefinition, WriteOptions?, CancellationToken)"/>. Of <c>kv</c>
     /// <see cref="TableDefinition.MaxRows"/> and <see cref="TableDefinition.MaxBytes"/> can be defined, and nothing else.
