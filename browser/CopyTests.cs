@@ -30,4 +30,38 @@ public sealed class CopyTests
         await Assertions.Expect(page.Locator("#copies tbody tr")).ToHaveCountAsync(3);
         stage.NothingIsWrong();
     }
+
+    [Fact]
+    public async Task Write_that_the_browser_sends_twice_counts_once()
+    {
+        await using var stage = await Stage.OpenAsync(nodes: 1);
+        var page = stage.Page;
+        await stage.SendAsync(
+            HttpMethod.Put, "/v1/tables/stock",
+            """{"leaderless":{},"conflicts":"merge","columns":[{"name":"n","type":"number","merge":"sum"}]}""");
+        await page.RouteAsync("**/v1/tables/stock/rows{,/*}", async route =>
+        {
+            if (route.Request.Method != "GET")
+            {
+                await route.FetchAsync();
+            }
+
+            await route.ContinueAsync();
+        });
+        await stage.ShowAsync(stage.Leader, "new/stock");
+        await Assertions.Expect(page.Locator("#value")).ToHaveValueAsync("{\n  \"n\": 0\n}");
+        await page.Locator("#value").FillAsync("""{"n":10}""");
+        await stage.PressAsync("Create");
+        await Assertions.Expect(page.Locator(".facts")).ToContainTextAsync("Version2");
+
+        await page.Locator("#value").FillAsync("""{"n":15}""");
+        await stage.PressAsync("Save");
+        await stage.SaysAsync("Saved");
+
+        using var rows = System.Text.Json.JsonDocument.Parse(await stage.ReadAsync("/v1/tables/stock/rows"));
+        var row = Assert.Single(rows.RootElement.GetProperty("items").EnumerateArray());
+        Assert.Equal(15, row.GetProperty("value").GetProperty("n").GetInt32());
+        Assert.Equal(7, Guid.Parse(row.GetProperty("key").GetString()!).Version);
+        stage.NothingIsWrong();
+    }
 }

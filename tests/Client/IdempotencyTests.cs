@@ -81,6 +81,25 @@ public sealed class IdempotencyTests : IDisposable
         Assert.Equal(Outcome.NotApplied, Assert.IsType<RaftClusterException>(unknown.InnerException).Outcome);
     }
 
+    [Theory]
+    [InlineData(409, "conflict-open", "not-applied", "")]
+    [InlineData(409, "too-many-versions", "not-applied", "")]
+    [InlineData(412, "precondition-failed", "not-applied", "Raft-Resolve")]
+    [InlineData(404, "absent", "unknown", "")]
+    public async Task Refusal_without_a_leader_leaves_an_earlier_attempt_unknown(
+        int status, string code, string outcome, string field)
+    {
+        var problem = $$"""{"status":{{status}},"code":"{{code}}","outcome":"{{outcome}}","field":"{{field}}"}""";
+        using var client = _script.Break()
+            .Afterwards(_ => Task.FromResult(Script.Response(status, problem, "application/problem+json", [])))
+            .Client(_time);
+
+        var unknown = await Assert.ThrowsAsync<OutcomeUnknownException>(
+            () => client.Table("t").DeleteAsync("a", cancellation: Cancellation));
+
+        Assert.Equal(code, Assert.IsType<RaftClusterException>(unknown.InnerException).Code);
+    }
+
     [Fact]
     public async Task An_answer_that_says_applied_settles_what_an_earlier_attempt_left_open()
     {

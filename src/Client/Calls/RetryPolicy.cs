@@ -62,12 +62,15 @@ internal static class RetryPolicy
     /// <summary>
     /// Whether an answer to a repeated write settles what its earlier attempts left open: it is what became of the key, as one
     /// that says "applied" always is. A refusal of the request as such is not, for the node looked at the request, or at its
-    /// table, and not at the key.
+    /// table, and not at the key. Nor is a refusal by a table without a leader, which keeps no keys: what stands
+    /// against the repeat there may be its own first attempt.
     /// </summary>
     internal static bool Settles(Call call, Attempt.Answered answer) => answer.Headers.Replayed || answer.Problem?.Outcome is Outcome.Applied || answer.Status switch
     {
-        HttpStatusCode.PreconditionFailed => true,
-        HttpStatusCode.Conflict => answer.Problem?.Code is not "table-conflict",
+        _ when answer.Problem?.Outcome is Outcome.Unknown => false,
+        HttpStatusCode.PreconditionFailed => answer.Problem?.Field is not "Raft-Resolve",
+        // The log decides these, after it has looked for the key.
+        HttpStatusCode.Conflict => answer.Problem?.Code is "conflict" or "lease-full" or HeldCode or "out-of-step",
         HttpStatusCode.NotFound => answer.Problem?.Code switch
         {
             "absent" or "lease-absent" => true,

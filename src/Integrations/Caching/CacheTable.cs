@@ -72,5 +72,11 @@ internal sealed class CacheTable(RaftClusterClient client, string name, TimeSpan
         {
             return null;
         }
+        catch (OutcomeUnknownException repeated)
+            when (repeated.InnerException is RaftClusterException { Code: "absent" })
+        {
+            // The row is gone, and a cache need not know whether its own first attempt removed it.
+            return null;
+        }
     }
 }

@@ -44,6 +44,11 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
             return new Stamped(new RowOutcome.SumTooLong());
         }
 
+        if (edit.HasMovedSum && MayFollowItself(row))
+        {
+            return new Stamped(new RowOutcome.NotRepeated());
+        }
+
         var before = row.IsThere ? MergedCopy.VersionOf(row) : null;
         var written = edit.End(write.HeadAfter(before, stamp).Encode(), wanted.MayBranch);
         if (written.ItemCount > Math.Max(write.MostItems, row.IsThere ? row.ItemCount : 0))
@@ -59,8 +64,11 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
 
     /// <summary>
     /// With majorities a value that no context explains is the row from then on, whoever writes at the same moment.
+    /// So is one that may be sent twice: its attempts may reach copies that don't know of each other.
     /// </summary>
-    private bool AssignsSums => write.HasMajority && write.Read is null;
+    private bool AssignsSums => IsUnsurePut || (write.HasMajority && write.Read is null);
+
+    private bool IsUnsurePut => write.Wanted is { Repetition: Repetition.Maybe, Value: not null };
 
     private static int LengthOf(RowVersion version) => CopyValue.Read(version.Content).Value.Length;
 
@@ -84,11 +92,14 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
         return default;
     }
 
+    /// <summary>Whether the row has writes since the read, of which one may be an earlier attempt.</summary>
+    private bool MayFollowItself(MergedRow row) => IsUnsurePut && write.Read?.HasSeen(row) == false;
+
     private RowOutcome? Refuse(MergedRow row)
     {
         var wanted = write.Wanted;
         var hasSums = write.Table.Forms.Values.Any(static form => form.Rule == ColumnRule.Sum);
-        if (wanted.IsRepeated && hasSums
+        if (wanted.Repetition is not (null or Repetition.First) && hasSums
             && (!AssignsSums || wanted.Steps?.Any(static step => step.Kind == StepKind.Add) == true))
         {
             return new RowOutcome.NotRepeated();
@@ -105,7 +116,12 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
             return new RowOutcome.TooManyItems(write.MostItems);
         }
 
-        return write.Read?.Fits(row, write.Table.Forms) == false ? new RowOutcome.StaleContext() : null;
+        if (write.Read?.Fits(row, write.Table.Forms) != false)
+        {
+            return null;
+        }
+
+        return MayFollowItself(row) ? new RowOutcome.NotRepeated() : new RowOutcome.StaleContext();
     }
 
     private bool StatesMoreThan(long most)

@@ -16,6 +16,19 @@ internal enum StepKind
     RemoveElement,
 }
 
+/// <summary>What a client knows of earlier attempts of a write.</summary>
+internal enum Repetition
+{
+    /// <summary>There was none.</summary>
+    First,
+
+    /// <summary>It can't tell, and sends each attempt in this way. A browser repeats a request unasked.</summary>
+    Maybe,
+
+    /// <summary>One may have been applied.</summary>
+    Repeat,
+}
+
 /// <summary>A change of a part of a merged row.</summary>
 /// <param name="Kind">What it does.</param>
 /// <param name="Column">To which column; empty for a patch.</param>
@@ -48,8 +61,8 @@ internal sealed record WantedWrite
     /// <summary>The context of what the writer was shown; null when it does not say.</summary>
     public string? Context { get; init; }
 
-    /// <summary>Whether an earlier attempt of this request may have been applied.</summary>
-    public bool IsRepeated { get; init; }
+    /// <summary>What the client knows of earlier attempts; null when it says nothing.</summary>
+    public Repetition? Repetition { get; init; }
 
     /// <summary>Whether all members know merged rows with branches.</summary>
     public bool MayBranch { get; init; }

@@ -109,7 +109,7 @@ public sealed class RequestTests
         await ExpectAsync(mayWrite, request => BatchWrite.RunAsync(request, items, []));
         await ExpectAsync(mayWrite, request => LockRequests.AcquireAsync(request, new("a", "me", 60_000, Queue: false, []), TimeSpan.Zero));
         await ExpectAsync(mayWrite,
-            request => CopyRowRequests.PutAsync(request, carts, key, row, ttlMs: null, isRepeated: null, default));
+            request => CopyRowRequests.PutAsync(request, carts, key, row, ttlMs: null, repetition: null, default));
         await ExpectAsync(mayRead, request => CopyRowRequests.ReadAsync(request, carts, key, default, allVersions: false));
         await ExpectAsync(mayRead, request => ReadPath.RunAsync(request, new LockLookup("a")));
         await ExpectAsync(

@@ -76,6 +76,47 @@ public sealed class RowChangeTests
         Assert.Equal(200, (await node.SendAsync("PUT", Row, Whole(2), "Idempotency-Repeat: true")).Status);
     }
 
+    [Theory]
+    [InlineData(0, 200)]
+    [InlineData(2000, 504)]
+    public async Task Put_that_a_browser_sends_again_counts_once(int elements, int repeated)
+    {
+        await using var node = await StartAsync(Merged);
+        await node.SendAsync("PUT", Row, Whole(10, elements));
+        string[] headers = [$"Raft-Resolve: {(await node.GetAsync(Row))["Raft-Context"]}", "Idempotency-Repeat: maybe"];
+
+        Assert.Equal(200, (await node.SendAsync("PUT", Row, Whole(15, elements), headers)).Status);
+        Assert.Equal(repeated, (await node.SendAsync("PUT", Row, Whole(15, elements), headers)).Status);
+        await node.SendAsync("PATCH", Row, """[{"op":"add","column":"stock","by":-5}]""", Json);
+        Assert.Equal("unknown", (await node.SendAsync("PUT", Row, Whole(15, elements), headers)).Outcome);
+        Assert.Equal(10, (await node.GetAsync(Row)).Json.GetProperty("stock").GetInt32());
+    }
+
+    [Theory]
+    [InlineData("POST", "/v1/tables/t/rows", "{}", 504)]
+    [InlineData("DELETE", Row, null, 404)]
+    public async Task Repeat_makes_no_second_row_and_denies_no_first_attempt(
+        string verb, string target, string? body, int status)
+    {
+        await using var node = await StartAsync("""{"leaderless":{}}""");
+        var answer = await node.SendAsync(verb, target, body, "Idempotency-Repeat: true");
+
+        Assert.Equal((status, "unknown"), (answer.Status, answer.Outcome));
+        Assert.Equal(0, (await node.GetAsync("/v1/tables/t/rows")).Json.GetProperty("items").GetArrayLength());
+    }
+
+    [Theory]
+    [InlineData("", """[{"op":"add","column":"stock"}]""")]
+    [InlineData("?ttl=1h", "")]
+    public async Task Steps_and_moves_of_expiry_say_that_they_need_no_leader(string query, string body)
+    {
+        await using var node = await StartAsync("{}");
+        var refused = await node.SendAsync("PATCH", Row + query, body, Json);
+
+        Assert.Equal(400, refused.Status);
+        Assert.Contains("without a leader", refused.Text, StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task Read_of_a_missing_row_has_a_context_too()
     {

@@ -91,6 +91,18 @@ internal static class CopyRefusals
         _ => throw new InvariantException($"no answer for {outcome}"),
     };
 
+    /// <summary>Refuses the repeat of a write whose key the node makes.</summary>
+    public static Problem NoSecondRow() => new(
+        ProblemCode.CopiesTimeout,
+        "an earlier attempt may have made a row, and a second one would make another, so this one did nothing. "
+        + "PUT the row under a key of your own, which can be repeated")
+    { Outcome = ProblemOutcome.Unknown };
+
+    /// <summary>Answers a repeat that finds no row. No kept outcome tells what the earlier attempt found.</summary>
+    public static Problem AbsentAfterAttempt() => new(
+        ProblemCode.Absent, "there is no row of this key now, but an earlier attempt may have found one")
+    { Outcome = ProblemOutcome.Unknown };
+
     /// <summary>What a request for an earlier revision is refused with.</summary>
     public static Problem NoHistory() =>
         Problem.Malformed("rev", "rev is of tables with a leader: this one has no history, and keeps the newest version alone; leave rev out, or use a table with a leader");

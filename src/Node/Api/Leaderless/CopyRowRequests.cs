@@ -31,12 +31,17 @@ internal static class CopyRowRequests
 
     /// <summary>Writes a row. Without a key it makes one.</summary>
     public static ValueTask PutAsync(
-        RequestContext request, Table table, byte[]? key, JsonElement value, long? ttlMs, bool? isRepeated,
+        RequestContext request, Table table, byte[]? key, JsonElement value, long? ttlMs, Repetition? repetition,
         RowOptions options)
     {
+        if (key is null && repetition is not (null or Repetition.First))
+        {
+            return request.RefuseAsync(CopyRefusals.NoSecondRow());
+        }
+
         var hasSums = request.Options.Copies?.Resolve is not null
             && table.Definition.Forms.Values.Any(static form => form.Rule == ColumnRule.Sum);
-        if (hasSums && RefuseKey(request, isRepeated) is { } refused)
+        if (hasSums && RefuseKey(request, repetition) is { } refused)
         {
             return request.RefuseAsync(refused);
         }
@@ -53,14 +58,13 @@ internal static class CopyRowRequests
         }
 
         var made = key is null ? Guid.CreateVersion7(now).ToString() : null;
-        // A repeat without a key makes a row of its own, so nothing counts twice in one.
-        var write = new WantedWrite { Value = row, TtlMs = ttlMs, IsRepeated = key is not null && isRepeated == true };
+        var write = new WantedWrite { Value = row, TtlMs = ttlMs, Repetition = repetition };
         return AnswerAsync(request, table, key ?? Encoding.ASCII.GetBytes(made!), write, options, made);
     }
 
     /// <summary>Changes parts of a merged row, by a merge patch or a list of steps.</summary>
     public static ValueTask PatchAsync(
-        RequestContext request, Table table, byte[] key, JsonElement patch, long? ttlMs, bool? isRepeated,
+        RequestContext request, Table table, byte[] key, JsonElement patch, long? ttlMs, Repetition? repetition,
         RowOptions options)
     {
         if (table.Definition.Conflicts != ConflictRule.Merge)
@@ -69,21 +73,22 @@ internal static class CopyRowRequests
         }
 
         var fault = RowSteps.Read(table.Definition, patch, out var steps);
-        return (fault is null ? CheckSteps(request, steps, isRepeated) : Refusals.OfInput(fault)) is { } problem
+        return (fault is null ? CheckSteps(request, steps, repetition) : Refusals.OfInput(fault)) is { } problem
             ? request.RefuseAsync(problem)
             : AnswerAsync(request, table, key,
-                Change(request, table, steps) with { TtlMs = ttlMs, IsRepeated = isRepeated == true }, options);
+                Change(request, table, steps) with { TtlMs = ttlMs, Repetition = repetition }, options);
     }
 
     /// <summary>Removes a row.</summary>
-    public static ValueTask DeleteAsync(RequestContext request, Table table, byte[] key, RowOptions options) =>
-        AnswerAsync(request, table, key, new WantedWrite(), options);
+    public static ValueTask DeleteAsync(
+        RequestContext request, Table table, byte[] key, Repetition? repetition, RowOptions options) =>
+        AnswerAsync(request, table, key, new WantedWrite { Repetition = repetition }, options);
 
     /// <summary>
     /// Moves a row's expiry: to <paramref name="ttlMs"/> from now, to never for 0, and as the table says for null.
     /// </summary>
     public static async ValueTask MoveExpiryAsync(
-        RequestContext request, Table table, byte[] key, long? ttlMs, RowOptions options)
+        RequestContext request, Table table, byte[] key, long? ttlMs, Repetition? repetition, RowOptions options)
     {
         using var deadline = request.StartDeadline();
         var ttl = ttlMs ?? table.Definition.Leaderless!.TtlMs;
@@ -93,12 +98,13 @@ internal static class CopyRowRequests
         var early = problem is not null ? new Result.Refused(problem) : await RaiseStateVersionAsync(request, deadline);
         await request.AnswerAsync(
             early ?? ResultOf(
-                table, await request.Node.Leaderless!.Rows.MoveExpiryAsync(table, key, ttl, options, deadline.Token)));
+                table, await request.Node.Leaderless!.Rows.MoveExpiryAsync(table, key, ttl, options, deadline.Token),
+                repetition));
     }
 
     /// <summary>Refuses what steps can't go with.</summary>
-    public static Problem? CheckSteps(RequestContext request, List<RowStep> steps, bool? isRepeated) =>
-        (steps.Exists(static step => step.Kind == StepKind.Add) ? RefuseKey(request, isRepeated) : null)
+    public static Problem? CheckSteps(RequestContext request, List<RowStep> steps, Repetition? repetition) =>
+        (steps.Exists(static step => step.Kind == StepKind.Add) ? RefuseKey(request, repetition) : null)
             ?? CopyRefusals.OfContext(request);
 
     /// <summary>The write that takes some steps.</summary>
@@ -119,8 +125,8 @@ internal static class CopyRowRequests
     }
 
     /// <summary>A client that sends a key counts on it, unless it marks its repeats.</summary>
-    private static Problem? RefuseKey(RequestContext request, bool? isRepeated) =>
-        request.Options.IdempotencyKey is null || isRepeated is not null
+    private static Problem? RefuseKey(RequestContext request, Repetition? repetition) =>
+        request.Options.IdempotencyKey is null || repetition is not null
         ? null
         : Problem.Malformed(
             HeaderNames.IdempotencyKey,
@@ -147,15 +153,18 @@ internal static class CopyRowRequests
         using var deadline = request.StartDeadline();
         var outcome = await request.Node.Leaderless!.Rows.WriteAsync(
             table, key, Complete(request, table, write), options, deadline.Token);
-        await request.AnswerAsync(ResultOf(table, outcome, made));
+        await request.AnswerAsync(ResultOf(table, outcome, write.Repetition, made));
     }
 
-    private static Result ResultOf(Table table, RowOutcome outcome, string? made = null) => outcome switch
-    {
-        RowOutcome.Written written => new Result.CopyWritten(table.Name, made, written),
-        RowOutcome.Removed removed => new Result.CopyRemoved(removed),
-        _ => new Result.Refused(CopyRefusals.Of(outcome)),
-    };
+    private static Result ResultOf(
+        Table table, RowOutcome outcome, Repetition? repetition, string? made = null) => outcome switch
+        {
+            RowOutcome.Written written => new Result.CopyWritten(table.Name, made, written),
+            RowOutcome.Removed removed => new Result.CopyRemoved(removed),
+            RowOutcome.Absent when repetition is not (null or Repetition.First) =>
+                new Result.Refused(CopyRefusals.AbsentAfterAttempt()),
+            _ => new Result.Refused(CopyRefusals.Of(outcome)),
+        };
 
     /// <summary>
     /// Older nodes can't read a moved expiry. An entry that does nothing has the leader make sure that there are none.

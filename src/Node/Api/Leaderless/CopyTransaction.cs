@@ -25,10 +25,9 @@ internal static class CopyTransaction
     /// <param name="table">What <see cref="TableOf"/> has found.</param>
     /// <param name="input">The transaction.</param>
     /// <param name="body">The request's body, for a holder of the row.</param>
-    /// <param name="isRepeated">Whether an earlier attempt may have been applied; null when the client does not
-    /// say.</param>
+    /// <param name="repetition">What the client knows of earlier attempts; null when it does not say.</param>
     public static async ValueTask RunAsync(
-        RequestContext request, Table table, TransactionInput input, byte[] body, bool? isRepeated)
+        RequestContext request, Table table, TransactionInput input, byte[] body, Repetition? repetition)
     {
         var adds = input.Then.Select(static one => (Operation.Add)one.Stated).ToList();
         var steps = adds.ConvertAll(static add => new RowStep(StepKind.Add, add.Column ?? "", add.Amount));
@@ -38,7 +37,7 @@ internal static class CopyTransaction
         var problem = RequestAccess.OfTransaction(request, input)
             ?? CopyOptions.OfWrite(request, table, n: null, out options)
             ?? (fault is null ? null : Refusals.OfInput(fault))
-            ?? CopyRowRequests.CheckSteps(request, steps, isRepeated);
+            ?? CopyRowRequests.CheckSteps(request, steps, repetition);
         if (problem is not null)
         {
             await request.RefuseAsync(problem);
@@ -50,7 +49,7 @@ internal static class CopyTransaction
             return;
         }
 
-        var write = CopyRowRequests.Change(request, table, steps) with { IsRepeated = isRepeated == true };
+        var write = CopyRowRequests.Change(request, table, steps) with { Repetition = repetition };
         var outcome = await CopyRowRequests.WriteAsync(request, table, adds[0].Key.ToArray(), write, options);
         await request.AnswerAsync(outcome is RowOutcome.Written { Sums: { } sums, Row.Version: var version }
             ? new Result.Transacted(input, new Outcome.Transacted(

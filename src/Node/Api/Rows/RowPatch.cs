@@ -14,6 +14,14 @@ internal sealed class RowPatch(string table, byte[] key, JsonElement json) : Tab
     /// <inheritdoc/>
     protected override Plan Prepare(RequestContext request, Table found, Moment moment)
     {
+        if (json.ValueKind == JsonValueKind.Array && TableNames.HasObjects(found.Name))
+        {
+            return Plan.Refuse(Problem.Malformed(
+                "body",
+                $"body is a list of steps, which needs a merged table without a leader, and {found.Name} has a leader: "
+                + "send a merge patch, which is an object, or a transaction with add"));
+        }
+
         var patch = new Operation.Patch(found.Name, key, default, MustExist: true);
         if (PatchInput.Bind(found.Definition, json, moment, ref patch) is { } fault)
         {

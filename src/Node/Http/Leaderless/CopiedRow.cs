@@ -57,7 +57,7 @@ internal static class CopiedRow
             await (problem is not null
                 ? call.RefuseAsync(problem)
                 : CopyRowRequests.PutAsync(
-                    call, table, key, request!.Json, ttl, CopyParameters.IsRepeated(call), options));
+                    call, table, key, request!.Json, ttl, CopyParameters.RepetitionOf(call), options));
         }
     }
 
@@ -74,7 +74,7 @@ internal static class CopiedRow
         }
         else if (!await HolderForwarding.TryAsync(call, table, key, body: default))
         {
-            await CopyRowRequests.DeleteAsync(call, table, key, options);
+            await CopyRowRequests.DeleteAsync(call, table, key, CopyParameters.RepetitionOf(call), options);
         }
     }
 
@@ -105,12 +105,13 @@ internal static class CopiedRow
                 || (ttl is not null && request.Json is { ValueKind: JsonValueKind.Object } json
                     && json.GetPropertyCount() == 0))
             {
-                await CopyRowRequests.MoveExpiryAsync(call, table, key, ttl, options);
+                await CopyRowRequests.MoveExpiryAsync(
+                    call, table, key, ttl, CopyParameters.RepetitionOf(call), options);
             }
             else if (!await HolderForwarding.TryAsync(call, table, key, request.Body))
             {
                 await CopyRowRequests.PatchAsync(
-                    call, table, key, request.Json, ttl, CopyParameters.IsRepeated(call), options);
+                    call, table, key, request.Json, ttl, CopyParameters.RepetitionOf(call), options);
             }
         }
     }

@@ -45,13 +45,15 @@ internal static class CopyParameters
         : Problem.Malformed(
             "lease", "lease is of tables with a leader; here a row goes by itself after ttl, as in ttl=30m");
 
-    /// <summary>
-    /// Whether the client says that an earlier attempt may have been applied; null when it says nothing.
-    /// </summary>
-    public static bool? IsRepeated(Call call) =>
-        call.Request.Headers.TryGetValue(HeaderNames.IdempotencyRepeat, out var stated)
-        ? !string.Equals(stated, "false", StringComparison.OrdinalIgnoreCase)
-        : null;
+    /// <summary>What the client says of earlier attempts; null when it says nothing.</summary>
+    public static Repetition? RepetitionOf(Call call) =>
+        ((string?)call.Request.Headers[HeaderNames.IdempotencyRepeat])?.ToUpperInvariant() switch
+        {
+            null => null,
+            "FALSE" => Repetition.First,
+            "MAYBE" => Repetition.Maybe,
+            _ => Repetition.Repeat,
+        };
 
     /// <summary>Takes the number of copies that the client counts on.</summary>
     public static int? TakeN(Call call) => call.Query.Take("n") is { } n ? CountOf(n) ?? 0 : null;

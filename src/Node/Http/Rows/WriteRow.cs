@@ -41,7 +41,7 @@ internal static class WriteRow
     {
         var problem = TablePath.ReadForWriting(call, out var table);
         byte[] key = [];
-        problem ??= Routes.ReadKey(call, out key) ?? call.Query.RefuseRest();
+        problem ??= Routes.ReadKey(call, out key) ?? RefuseTtl(call) ?? call.Query.RefuseRest();
         JsonRequest? request = null;
         if (problem is null)
         {
@@ -142,6 +142,11 @@ internal static class WriteRow
         call.Request.ContentType is { Length: > 0 } type && MediaTypes.Check(type) is { } wrong
             ? new((Problem.Malformed("Content-Type", $"Content-Type {wrong}"), default))
             : RequestBody.ReadAsync(call, call.Api.Options.MaxValue);
+
+    private static Problem? RefuseTtl(Call call) => !call.Query.Has("ttl") ? null : Problem.Malformed(
+        "ttl",
+        "a PATCH moves the expiry only in a table without a leader: here, keep the row's lease alive, or PUT the row "
+        + "with a ttl");
 
     private static Problem? ReadLease(Call call, out LeaseChoice lease) =>
         TakeLease(call, out lease) ?? call.Query.RefuseRest(_ofLeases);

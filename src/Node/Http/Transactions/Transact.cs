@@ -135,5 +135,5 @@ internal static class Transact
     private static ValueTask AddAsync(Call call, Table table, TransactionInput input, byte[] body) =>
         RequestBody.TakeRoomForDefaults(call, table) is { } problem
             ? call.RefuseAsync(problem)
-            : CopyTransaction.RunAsync(call, table, input, body, CopyParameters.IsRepeated(call));
+            : CopyTransaction.RunAsync(call, table, input, body, CopyParameters.RepetitionOf(call));
 }

@@ -49,6 +49,9 @@ public sealed class MergedEdit
     /// <summary>Whether <see cref="Add"/> has given a sum more digits than a row shows.</summary>
     public bool HasOverflowed { get; private set; }
 
+    /// <summary>Whether a put or a patch has stated a change of a sum, to another value than it has here.</summary>
+    public bool HasMovedSum { get; private set; }
+
     /// <summary>Writes the whole row.</summary>
     /// <param name="json">The row, a JSON object.</param>
     /// <param name="read">What its writer was shown, if that <see cref="ReadContext.Fits"/>; null for the row as it is
@@ -188,6 +191,11 @@ public sealed class MergedEdit
     private static Stamp SeedOf(string column) =>
         Stamp.At(BeforeWrites, XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(column)));
 
+    private static byte[] Minus(ReadOnlySpan<byte> one, ReadOnlySpan<byte> other) =>
+        MergedColumn.Sum.Add(one, MergedColumn.Sum.Negative(other));
+
+    private static bool IsZero(ReadOnlySpan<byte> number) => !number.ContainsAnyInRange((byte)'1', (byte)'9');
+
     private static byte[] Patched(ReadOnlyMemory<byte>? value, JsonElement patch)
     {
         if (patch.ValueKind != JsonValueKind.Object)
@@ -317,11 +325,10 @@ public sealed class MergedEdit
     {
         var sum = SumOf(name);
         var isCurrent = read is null || read.SumOf(name).SequenceEqual(sum.Show().Span);
-        var change = MergedColumn.Sum.Add(
-            value, MergedColumn.Sum.Negative(isCurrent ? sum.Total() : read!.SumOf(name)));
-        var isChanged = SumParts.Takes(value) && change.AsSpan().ContainsAnyInRange((byte)'1', (byte)'9');
-        if (isChanged)
+        var change = Minus(value, isCurrent ? sum.Total() : read!.SumOf(name));
+        if (SumParts.Takes(value) && !IsZero(change))
         {
+            HasMovedSum |= !IsZero(Minus(value, sum.Total()));
             sum = AssignsSums ? sum.Assigned(value, _seen, _stamp) : sum.Plus(change, _stamp);
         }
 

@@ -113,6 +113,9 @@ public sealed class ReadContext
     public bool Fits(MergedRow row, IReadOnlyDictionary<string, ColumnForm> forms) =>
         _columns == HashOf(forms) && (IsWhole || !row.IsThere || Of(row, forms)._digest == _digest);
 
+    /// <summary>Whether the reader was shown all writes that a row is made of.</summary>
+    public bool HasSeen(MergedRow row) => Seen.Covers(row.SeenByWrites);
+
     /// <summary>Whether the reader was shown a cell.</summary>
     /// <param name="column">The column's name.</param>
     /// <param name="item">The identity of the element or of the member's name; empty for a whole column.</param>

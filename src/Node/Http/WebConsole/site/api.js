@@ -133,6 +133,16 @@ export async function post(method, path, body, options) {
 export const newKey = () =>
   `console-${[...crypto.getRandomValues(new Uint8Array(16))].map(each => each.toString(16).padStart(2, '0')).join('')}`;
 
+/** A browser sends a request again by itself when its connection breaks, so no attempt can claim to be the first. */
+export const MAY_REPEAT = { 'Idempotency-Repeat': 'maybe' };
+
+/** A key as a node makes it for a row without a leader: a UUID of version 7. */
+export function newRowKey() {
+  const random = newKey().slice(-18);
+  const digits = `${Date.now().toString(16).padStart(12, '0')}7${random.slice(0, 3)}8${random.slice(3)}`;
+  return digits.replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
+}
+
 /** The path of what has a name. A browser takes two names for folders, however their letters are written. */
 export function pathOf(collection, name) {
   if (name === '.' || name === '..') {

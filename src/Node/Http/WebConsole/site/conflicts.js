@@ -1,6 +1,6 @@
 // Rows whose writers did not know of each other: their versions side by side, to choose one or to merge them by hand.
 
-import { absent, exact, get, newKey, rowPath, send, whole } from './api.js';
+import { absent, exact, get, MAY_REPEAT, newKey, rowPath, send, whole } from './api.js';
 import { linkOf } from './cells.js';
 import { confirm } from './dialog.js';
 import { field, h, notice } from './dom.js';
@@ -177,7 +177,7 @@ export function mount(root, { parts: [wanted], query }) {
       const headers = {
         'Idempotency-Key': newKey(),
         ...(row.context && { 'Raft-Resolve': row.context }),
-        ...(table.leaderless && { 'Idempotency-Repeat': 'false' }),
+        ...(table.leaderless && MAY_REPEAT),
       };
       if (!table.leaderless && !row.versions.some(each => each.state === 'open')) {
         Object.assign(headers, stored ? { 'If-Match': stored.tag } : { 'If-None-Match': '*' });

@@ -1,6 +1,6 @@
 // Tables without a leader: the quorum and lifetime of a write, and the copy that each node has.
 
-import { get, send, tablePath } from './api.js';
+import { get, MAY_REPEAT, send, tablePath } from './api.js';
 import { field, h, notice } from './dom.js';
 import { number } from './format.js';
 
@@ -47,7 +47,7 @@ export function copyFields(oninput, asksTtl) {
       return Boolean(options);
     },
     headers: context => ({
-      'Idempotency-Repeat': 'false',
+      ...MAY_REPEAT,
       ...(w.value && { 'Raft-W': w.value }),
       ...(context && { 'Raft-Resolve': context }),
     }),

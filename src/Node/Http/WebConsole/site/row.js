@@ -299,8 +299,8 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
       past.reload();
     } else if (isNew) {
       settle();
-      const made = answer.headers.get('Location')?.split('/rows/').at(-1);
-      location.hash = linkOf(table, method === 'POST' ? decodeURIComponent(made) : name.value);
+      const made = (answer.headers.get('Location') ?? new URL(answer.url).pathname).split('/rows/').at(-1);
+      location.hash = linkOf(table, name.value || decodeURIComponent(made));
     } else {
       tell(
         notice(

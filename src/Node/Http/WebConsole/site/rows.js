@@ -1,6 +1,6 @@
 // The rows of a table, folder by folder and page by page, in one picture.
 
-import { exact, get, newKey, refusal, rowPath, rowsPath } from './api.js';
+import { absent, exact, get, newKey, refusal, rowPath, rowsPath } from './api.js';
 import { folderCrumbs, folderOf, keyText, linkTo, rowsLink, valueOf } from './cells.js';
 import { copiesPanel } from './copies.js';
 import { placementPanel } from './placement.js';
@@ -331,7 +331,9 @@ async function deleteEach(table, rows) {
         throw refusal('Changed meanwhile', `somebody changed ${key}`);
       }
       if (now !== null) {
-        await exact('DELETE', rowPath(table, key), { headers: now.context ? { 'Raft-Resolve': now.context } : {} });
+        // The browser may send this twice, and the second one finds no row.
+        const headers = now.context ? { 'Raft-Resolve': now.context } : {};
+        await exact('DELETE', rowPath(table, key), { headers }).catch(absent);
       }
     } catch (failure) {
       if (done > 0) {

@@ -1,6 +1,6 @@
 // Writes a row only over the version that its writer has seen, and shows what came between.
 
-import { NoAnswer, newKey, Refusal, rowPath, rowsPath, send, whole } from './api.js';
+import { NoAnswer, newKey, newRowKey, Refusal, rowPath, rowsPath, send, whole } from './api.js';
 import { linkOf } from './cells.js';
 import { difference } from './diff.js';
 import { h, notice } from './dom.js';
@@ -65,12 +65,11 @@ export function rowWriter(view) {
     return alone(async () => {
       const headers = { 'Idempotency-Key': newKey(), ...(mine?.type && { 'Content-Type': mine.type }) };
       if (isNew && isJson && view.key() === '') {
-        return change(
-          'POST',
-          rowsPath(table) + (copies.query() ?? ''),
-          { ...headers, ...(isCopied && copies.headers(null)) },
-          mine,
-        );
+        // Without a leader, a POST that arrives twice would make two rows.
+        const query = copies.query() ?? '';
+        return isCopied
+          ? change('PUT', rowPath(table, newRowKey()) + query, { ...headers, ...copies.headers(null) }, mine)
+          : change('POST', rowsPath(table) + query, headers, mine);
       }
       const now = await fetchRow(path(), signal, isCopied ? copies.readHeaders() : {});
       if (now?.hasConflicts && !isNew) {
@@ -94,7 +93,7 @@ export function rowWriter(view) {
 
   /**
    * Sends a change and says what came of it; sent again under the same key, it is done once.
-   * @param unleased the address for a row whose home is another site: it takes a ttl, but no lease of this site
+   * @param unleased the address for a row whose home is another site, and does not know its lease
    */
   async function change(method, at, headers, mine, seen, unleased = null) {
     try {
@@ -107,9 +106,7 @@ export function rowWriter(view) {
       } else if (unleased && failure.status === 400 && failure.problem.field === 'lease') {
         await change(method, unleased, headers, mine, seen);
       } else if (failure instanceof NoAnswer || failure.isUnknown) {
-        // A table without a leader keeps no keys, and refuses a repeat that would count twice in a sum.
-        const repeated = isCopied ? { ...headers, 'Idempotency-Repeat': 'true' } : headers;
-        tell(unknown(failure, () => alone(() => change(method, at, repeated, mine, seen, unleased))));
+        tell(unknown(failure, () => alone(() => change(method, at, headers, mine, seen, unleased))));
       } else {
         tell(refusalNotice(failure));
       }
