@@ -22,7 +22,9 @@ internal sealed class HolderQueue
     private const int MostPerFrame = 4 << 20;
     private const int MostRequests = 1024;
 
-    private static readonly long _mostWaiting = Math.Min(64 << 20, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 8);
+    /// <summary>Records stay here after their request has ended, and has given its share of memory back.</summary>
+    private static readonly long _mostWaiting =
+        Math.Min(64 << 20, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 16);
 
     /// <summary>After a failure requests wait for so long, and are tried together: each attempt costs more than a request.</summary>
     private static readonly TimeSpan _rest = TimeSpan.FromMilliseconds(50);

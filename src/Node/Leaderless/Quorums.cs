@@ -79,13 +79,19 @@ internal sealed class Quorums(CopyParts parts, HandOff handOff)
     public async ValueTask<Spread> SpreadAsync(
         LocalCopy copy, CopyRequest write, RowOptions options, QuorumRecords? read, CancellationToken cancellation)
     {
+        var partition = CopyKey.PartitionOf(write.Place);
         if (copy.IsBehind)
         {
             // The others may be enough for an answer, and then nothing else holds writes back from a slow disk.
-            await copy.DrainAsync().WaitAsync(cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            var drained = copy.DrainAsync().WaitAsync(cancellation);
+            await drained.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (drained.IsCanceled)
+            {
+                // In the disk's queue the record would outlive the request, and with it its share of memory.
+                return new Spread(options.QuorumOf(parts.HoldersOf(partition), isWrite: true), 0, IsReached: false);
+            }
         }
 
-        var partition = CopyKey.PartitionOf(write.Place);
         while (true)
         {
             var quorum = options.QuorumOf(parts.HoldersOf(partition), isWrite: true);

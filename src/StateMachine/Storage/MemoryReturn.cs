@@ -63,13 +63,22 @@ public static class MemoryReturn
         {
             var heap = GC.GetTotalMemory(forceFullCollection: false);
             _heapLeft = Math.Min(_heapLeft, heap);
-            if (heap > _heapLeft + (2 * _muchGarbage))
+            if (heap > MostHeap(_heapLeft, 8 * _muchGarbage))
             {
                 Collect();
                 _heapLeft = GC.GetTotalMemory(forceFullCollection: false);
             }
         }
     }
+
+    /// <summary>
+    /// How far the heap may grow until the next collection. Beyond half of its limit it gets less room for garbage,
+    /// since two stores and the program's code take the rest of a small container.
+    /// </summary>
+    /// <param name="left">What the last collection has left.</param>
+    /// <param name="limit">The heap's limit.</param>
+    internal static long MostHeap(long left, long limit) =>
+        Math.Clamp(limit / 2, left + (limit / 12), left + (limit / 4));
 
     private static void Collect()
     {
