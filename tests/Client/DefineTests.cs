@@ -18,8 +18,7 @@ public sealed class DefineTests
     [InlineData(Shared, "{}", null)]
     [InlineData(Shared, """{"maxRows":10,"sites":["eu"],"later":{"a":2}}""", null)]
     [InlineData(Shared, """{"maxRows":2000,"maxBytes":5,"sites":["us","eu"]}""",
-        """{"key":"given","maxRows":2000,"sites":["ap","eu","us"],"conflicts":"record","later":{"a":1}}""")]
-    [InlineData("""{"key":"given"}""", """{"maxRows":3,"maxBytes":100}""", null)]
+        """{"key":"given","maxRows":2000,"sites":["ap","eu","us"],"conflicts":"record","later":{"a":1},"maxBytes":5}""")]
     [InlineData("""{"key":"given","leaderless":{}}""", """{"leaderless":{"w":1,"sloppy":true,"ttl":"5s"}}""", null)]
     [InlineData(Sloppy, "{}", null)]
     [InlineData(Sloppy, """{"leaderless":{}}""", null)]
@@ -33,21 +32,22 @@ public sealed class DefineTests
             ?.ToJsonString());
 
     [Theory]
-    [InlineData("orders", null)]
-    [InlineData("kv", 4096L)]
-    public async Task Quota_of_a_table_without_columns_survives_a_restart(string table, long? maxBytes)
+    [InlineData("orders")]
+    [InlineData("kv")]
+    public async Task Quota_of_a_table_without_columns_survives_a_restart(string table)
     {
         await using var node = await TestNode.LeaderAsync();
         using var client = new RaftClusterClient(node.Self.Url);
 
-        foreach (var definition in (TableDefinition[])[new() { MaxRows = 1000 }, new() { MaxBytes = 4096 }, new()])
+        foreach (var definition in (TableDefinition[])[new(), new() { MaxRows = 1000 }, new() { MaxBytes = 4096 },
+            new()])
         {
             Assert.IsType<DefineResult.Defined>(
                 await client.Tables.DefineAsync(table, definition, cancellation: Cancellation));
         }
 
         var found = (await client.Tables.GetAsync(table, cancellation: Cancellation))!;
-        Assert.Equal((1000L, maxBytes), (found.MaxRows, found.MaxBytes));
+        Assert.Equal((1000L, 4096L), (found.MaxRows, found.MaxBytes));
         Assert.Null(found.OtherMembers);
     }
 }

@@ -42,9 +42,7 @@ internal static class DefinitionMerge
         var merged = (JsonObject)before.DeepClone();
         foreach (var (name, value) in wanted)
         {
-            // Any quota is lower than none. Nobody makes kv, so a definition of it can only mean its first quota.
-            var wouldLimit = name is "maxRows" or "maxBytes" && before[name] is null && found["builtIn"] is null;
-            if (value is not null && !wouldLimit && !TableDefinition.ReportedMembers.Contains(name))
+            if (value is not null && !TableDefinition.ReportedMembers.Contains(name))
             {
                 merged[name] = name == "columns"
                     ? Columns(there, stated!, isOlder)

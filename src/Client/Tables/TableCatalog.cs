@@ -27,7 +27,7 @@ public partial class TableCatalog
     /// </summary>
     /// <remarks>
     /// A table that is there keeps its homes and all of <see cref="TableDefinition.Leaderless"/>, also the defaults.
-    /// It gains the sites that it lacks. Its quota may rise, but is never lowered, and it gets none if it has none.
+    /// It gains the sites and the quotas that it lacks. A quota that it has may rise, but is never lowered.
     /// A definition that was read from the cluster, and one that is written on <see cref="Precondition.AtRevision"/>,
     /// take the place of the one that is there, as by <see cref="ReplaceAsync(string, TableDefinition, WriteOptions?, CancellationToken)"/>. Of <c>kv</c>
     /// <see cref="TableDefinition.MaxRows"/> and <see cref="TableDefinition.MaxBytes"/> can be defined, and nothing else.
