@@ -17,7 +17,14 @@ internal static class BareServer
     /// of another one, and on busy processors a turn to wait for. Nothing that answers waits by blocking its thread.
     /// </summary>
     public static SocketTransportFactory Sockets(ILoggerFactory logging) =>
-        new(Options.Create(new SocketTransportOptions { UnsafePreferInlineScheduling = true }), logging);
+        new(
+            Options.Create(new SocketTransportOptions
+            {
+                UnsafePreferInlineScheduling = true,
+                // Each connection reads this far ahead of its request, outside of any budget.
+                MaxReadBufferSize = Math.Clamp(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes >> 12, 64 << 10, 1 << 20),
+            }),
+            logging);
 
     /// <summary>Has an address speak TLS, or tell of who speaks in clear while it could.</summary>
     /// <param name="at">The address.</param>

@@ -43,21 +43,27 @@ internal sealed class BodyRoom(long most, TimeSpan longestStall, BodyRoom? whole
     /// <summary>What parsing and checking take for one value or name of JSON.</summary>
     private const int PerToken = 32;
 
+    private const long Largest = 256 << 20;
+
     private long _taken;
 
     /// <summary>Makes the room of a node.</summary>
     public BodyRoom()
-        : this(OfNode, TimeSpan.FromSeconds(30))
-    {
-    }
+        : this(OfNode, TimeSpan.FromSeconds(30)) => CountsCopies = OfNode < Largest;
 
     /// <summary>
     /// The bytes that a node has: an eighth of the memory that the process may use, from 16 to 256 MiB.
     /// </summary>
-    public static long OfNode => Math.Clamp(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 8, 16 << 20, 256 << 20);
+    public static long OfNode => Math.Clamp(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 8, 16 << 20, Largest);
 
     /// <summary>How long a client may send nothing in the middle of a body.</summary>
     public TimeSpan LongestStall => longestStall;
+
+    /// <summary>
+    /// Whether a long JSON body also takes room for the row and the entry that its request makes of it. A large heap
+    /// has that to spare.
+    /// </summary>
+    public bool CountsCopies { get; init; }
 
     /// <summary>How many bytes are taken.</summary>
     public long Taken => Volatile.Read(ref _taken);
@@ -79,7 +85,8 @@ internal sealed class BodyRoom(long most, TimeSpan longestStall, BodyRoom? whole
     public bool TryTakeToParse(HttpContext http, ReadOnlySpan<byte> json)
     {
         var tokens = json.Length <= Block ? 0L : json.Count((byte)',') + json.Count((byte)':') + json.Count((byte)'[');
-        return TryTakeBeside(http, Math.Min(tokens * PerToken, (most / 8 * 3) - json.Length));
+        var copies = CountsCopies && json.Length > Short ? 2L * json.Length : 0;
+        return TryTakeBeside(http, Math.Min((tokens * PerToken) + copies, (most / 8 * 3) - json.Length));
     }
 
     /// <summary>Takes room for what a request makes of its body, until the request ends.</summary>

@@ -111,6 +111,19 @@ public sealed class MemoryRoomTests
         Assert.Equal(0, room.Taken);
     }
 
+    [Theory]
+    [InlineData(true, 100_000, 200_000)]
+    [InlineData(true, 50_000, 0)]
+    [InlineData(false, 100_000, 0)]
+    public void Long_json_in_a_small_heap_takes_room_for_its_copies(bool isSmall, int length, long beside)
+    {
+        var room = new BodyRoom(16 << 20, _patience) { CountsCopies = isSmall };
+
+        Assert.True(room.TryTakeToParse(new OpenRequest().Http, new byte[length]));
+
+        Assert.InRange(room.Taken, beside, beside * 11 / 10);
+    }
+
     [Fact]
     public void A_part_of_the_room_leaves_the_rest_to_others()
     {
