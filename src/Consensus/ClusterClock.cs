@@ -23,6 +23,9 @@ public sealed class ClusterClock(TimeProvider own, TimeSpan limit) : TimeProvide
     /// <summary>A small difference is made up for in so many times its length.</summary>
     private const int Slowness = 10;
 
+    /// <summary>A wall clock this near to the median counts itself, since hearing the others is less exact.</summary>
+    private const long Close = 250 * TimeSpan.TicksPerMillisecond;
+
     private readonly Lock _gate = new();
     private readonly Dictionary<string, Heard> _others = new(StringComparer.Ordinal);
     private readonly long _limit = limit.Ticks;
@@ -34,8 +37,8 @@ public sealed class ClusterClock(TimeProvider own, TimeSpan limit) : TimeProvide
     // Whether two wall clocks ever agreed with the time that counts. Before that it may have been wrong from the start.
     private bool _isConfirmed;
 
-    // The confirmed time that another node told last.
-    private long? _vouched;
+    // The confirmed time that another node told last. A follower hears only the leader, which hears all.
+    private Heard? _told;
 
     /// <inheritdoc/>
     public override long TimestampFrequency => own.TimestampFrequency;
@@ -81,27 +84,31 @@ public sealed class ClusterClock(TimeProvider own, TimeSpan limit) : TimeProvide
     /// <param name="node">Its name.</param>
     /// <param name="clock">What its wall clock said, some time between the question and now.</param>
     /// <param name="askedAt">When it was asked: a <see cref="GetTimestamp"/>.</param>
-    /// <returns>How far it is ahead of the time that counts here.</returns>
-    internal TimeSpan Observe(string node, DateTimeOffset clock, long askedAt)
+    /// <param name="confirmed">Its <see cref="Confirmed"/> time; null when it told none.</param>
+    /// <returns>How far its clock is ahead of the time that counts here.</returns>
+    internal TimeSpan Observe(string node, DateTimeOffset clock, long askedAt, DateTimeOffset? confirmed = null)
+    {
+        var wall = AheadOf(own, out var now);
+        var asked = Math.Min(now, ToTicks(own, askedAt));
+        lock (_gate)
+        {
+            var heard = _others[node] = Hear(clock);
+            _told = confirmed is { } time ? Hear(time) : _told;
+            _isConfirmed = _isConfirmed || OthersNear(_ahead, now) + (Apart(wall, _ahead) <= _limit ? 1 : 0) >= 2;
+            return TimeSpan.FromTicks(heard.Ahead - _ahead);
+        }
+
+        // As near to this node's time as the answer's way allows.
+        Heard Hear(DateTimeOffset said) => new(Math.Clamp(_ahead, said.UtcTicks - now, said.UtcTicks - asked), now);
+    }
+
+    /// <summary>How many other nodes' clocks agree with this machine's wall clock.</summary>
+    internal int CountAgreeing()
     {
         var wall = AheadOf(own, out var now);
         lock (_gate)
         {
-            // As near to this node's time as the answer's way allows.
-            var ahead = Math.Clamp(_ahead, clock.UtcTicks - now, clock.UtcTicks - Math.Min(now, ToTicks(own, askedAt)));
-            _others[node] = new Heard(ahead, now);
-            _isConfirmed = _isConfirmed || Agreeing(wall, now) >= 2;
-            return TimeSpan.FromTicks(ahead - _ahead);
-        }
-    }
-
-    /// <summary>Takes note of another node's <see cref="Confirmed"/> time.</summary>
-    internal void ObserveConfirmed(DateTimeOffset time)
-    {
-        var now = Steady(own);
-        lock (_gate)
-        {
-            _vouched = time.UtcTicks - now;
+            return OthersNear(wall, now);
         }
     }
 
@@ -117,17 +124,13 @@ public sealed class ClusterClock(TimeProvider own, TimeSpan limit) : TimeProvide
 
     private static long Apart(long one, long other) => Math.Abs(one - other);
 
-    /// <summary>How many wall clocks agree with the time that counts.</summary>
-    private int Agreeing(long wall, long now) => _others.Values
-        .Where(heard => now - heard.At <= Remembered.Ticks)
-        .Select(static heard => heard.Ahead)
-        .Append(wall)
-        .Count(ahead => Apart(ahead, _ahead) <= _limit);
+    private int OthersNear(long ahead, long now) =>
+        _others.Values.Count(heard => heard.IsRemembered(now) && Apart(heard.Ahead, ahead) <= _limit);
 
     private long Judge(long wall, long now)
     {
         var middle = Middle(wall, now);
-        var aim = middle is { } most && Apart(wall, most) > _limit ? most : wall;
+        var aim = middle is { } most && Apart(wall, most) > Math.Min(Close, _limit) ? most : wall;
         if (Apart(aim, _ahead) <= _limit)
         {
             _jump = null;
@@ -170,16 +173,16 @@ public sealed class ClusterClock(TimeProvider own, TimeSpan limit) : TimeProvide
 
     private long StepBy(long now) => Math.Max(0, now - _readAt) / Slowness;
 
-    /// <summary>The median of the others' clocks and this node's time. Null when nobody was heard lately.</summary>
+    /// <summary>The median of the nodes' wall clocks. Null when nobody was heard lately.</summary>
     private long? Middle(long wall, long now)
     {
         Span<long> said = stackalloc long[_others.Count <= 64 ? _others.Count + 1 : 0];
         var count = 0;
-        foreach (var (ahead, at) in _others.Values)
+        foreach (var heard in _others.Values)
         {
-            if (now - at <= Remembered.Ticks && count < said.Length - 1)
+            if (heard.IsRemembered(now) && count < said.Length - 1)
             {
-                said[count++] = ahead;
+                said[count++] = heard.Ahead;
             }
         }
 
@@ -188,24 +191,32 @@ public sealed class ClusterClock(TimeProvider own, TimeSpan limit) : TimeProvide
             return null;
         }
 
-        said[count++] = _isConfirmed ? _ahead : wall;
+        said[count++] = wall;
         said[..count].Sort();
         var (earlier, later) = (said[(count - 1) / 2], said[count / 2]);
-        return Math.Clamp(BreakTie(earlier, later, wall, now), earlier, later);
+        return Math.Clamp(BreakTie(earlier, later, now), earlier, later);
     }
 
     /// <summary>Decides between the two clocks in the middle.</summary>
-    private long BreakTie(long earlier, long later, long wall, long now)
+    private long BreakTie(long earlier, long later, long now)
     {
-        if (_isConfirmed || later - earlier <= _limit)
+        if (_told is { } told && (told.IsRemembered(now) || !_isConfirmed))
         {
-            return wall;
+            return told.Ahead;
         }
 
-        // Nothing speaks for this machine's clock. History never goes back, so a time that is too early does less harm.
-        return _vouched ?? (History().UtcTicks - now - earlier > _limit ? later : earlier);
+        if (_isConfirmed || later - earlier <= _limit)
+        {
+            return _ahead;
+        }
+
+        // Nothing speaks for either clock. History never goes back, so a time that is too early does less harm.
+        return History().UtcTicks - now - earlier > _limit ? later : earlier;
     }
 
     [StructLayout(LayoutKind.Auto)]
-    private readonly record struct Heard(long Ahead, long At);
+    private readonly record struct Heard(long Ahead, long At)
+    {
+        public bool IsRemembered(long now) => now - At <= Remembered.Ticks;
+    }
 }

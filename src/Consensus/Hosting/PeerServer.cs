@@ -214,7 +214,8 @@ internal sealed partial class PeerServer(
 
             case (PeerChannel.Questions, FrameKind.Confirm):
                 var readIndex = await duties.ReadIndexAsync(token).ConfigureAwait(false) ?? default;
-                return Frame.Numbers(FrameKind.ConfirmReply, readIndex.Index, readIndex.LastIndex, clocks.Now);
+                return Frame.Numbers(
+                    FrameKind.ConfirmReply, readIndex.Index, readIndex.LastIndex, clocks.Now, clocks.Confirmed);
 
             case (PeerChannel.Orders, FrameKind.TakeOver):
                 var refusal = await duties.TakeOverAsync(new FrameReader(frame.Body.Span).Int64(), token)

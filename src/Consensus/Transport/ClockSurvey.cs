@@ -17,11 +17,12 @@ internal static class ClockSurvey
     public static async Task<bool> AgreesAsync(ConsensusOptions options, ConfigurationAt configuration, TimeProvider time, CancellationToken token)
     {
         ImmutableArray<Member> others = [.. configuration.Configuration.Members.Select(each => each.Member).Where(member => member.Id != options.Self.Id)];
-        var clocks = new PeerClocks(new ClusterClock(time, options.MaximumClockSkew), options.MaximumClockSkew, NullLogger.Instance);
+        var clock = new ClusterClock(time, options.MaximumClockSkew);
+        var clocks = new PeerClocks(clock, options.MaximumClockSkew, NullLogger.Instance);
         var identity = new PeerIdentity(
             options.ClusterId, options.Self.Id, options.Protocols, options.StateVersion, () => configuration.Index, static (_, _) => { });
         await Task.WhenAll(others.Select(AskAsync)).ConfigureAwait(false);
-        return others.Length > 0 && clocks.Near >= (others.Length + 1) / 2;
+        return others.Length > 0 && clock.CountAgreeing() >= (others.Length + 1) / 2;
 
         async Task AskAsync(Member other)
         {

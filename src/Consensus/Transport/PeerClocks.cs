@@ -17,9 +17,6 @@ internal sealed partial class PeerClocks(ClusterClock clock, TimeSpan limit, ILo
     /// <summary>The time that counts, in milliseconds since 1970; 0 until two wall clocks agreed with it.</summary>
     public long Confirmed => clock.Confirmed?.ToUnixTimeMilliseconds() ?? 0;
 
-    /// <summary>How many of the nodes that were heard have a clock that is near the time that counts.</summary>
-    public int Near => _far.Values.Count(static isFar => !isFar);
-
     /// <summary>The time stamp to be given with what another node says then.</summary>
     public long Asked => clock.GetTimestamp();
 
@@ -30,17 +27,12 @@ internal sealed partial class PeerClocks(ClusterClock clock, TimeSpan limit, ILo
     /// <param name="confirmed">Its <see cref="Confirmed"/>; 0 when it did not say.</param>
     public void Observe(string peer, long said, long askedAt, long confirmed = 0)
     {
-        if (!IsTime(said))
+        if (TimeOf(said) is not { } wall)
         {
             return;
         }
 
-        if (IsTime(confirmed))
-        {
-            clock.ObserveConfirmed(DateTimeOffset.FromUnixTimeMilliseconds(confirmed));
-        }
-
-        var ahead = clock.Observe(peer, DateTimeOffset.FromUnixTimeMilliseconds(said), askedAt);
+        var ahead = clock.Observe(peer, wall, askedAt, TimeOf(confirmed));
         var isFar = ahead.Duration() > limit;
         if (!_far.TryGetValue(peer, out var wasFar) || wasFar != isFar)
         {
@@ -68,7 +60,10 @@ internal sealed partial class PeerClocks(ClusterClock clock, TimeSpan limit, ILo
         }
     }
 
-    private static bool IsTime(long said) => said > 0 && said <= DateTimeOffset.MaxValue.ToUnixTimeMilliseconds();
+    private static DateTimeOffset? TimeOf(long said) =>
+        said > 0 && said <= DateTimeOffset.MaxValue.ToUnixTimeMilliseconds()
+            ? DateTimeOffset.FromUnixTimeMilliseconds(said)
+            : null;
 
     private static partial class Log
     {

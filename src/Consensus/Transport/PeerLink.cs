@@ -92,10 +92,10 @@ internal sealed class PeerLink : IPeerLink
     public async ValueTask<ReadIndexReply?> ConfirmAsync(CancellationToken token)
     {
         var asked = _clocks.Asked;
-        var (readIndex, clock) = await _questions.AskAsync(
+        var (readIndex, clock, time) = await _questions.AskAsync(
             Frame.Numbers(FrameKind.Confirm), FrameKind.ConfirmReply, ReadConfirmReply, _limit,
             token).ConfigureAwait(false);
-        _clocks.Observe(_to, clock, asked);
+        _clocks.Observe(_to, clock, asked, time);
         return readIndex;
     }
 
@@ -153,10 +153,11 @@ internal sealed class PeerLink : IPeerLink
     private static string? ReadTakeOverReply(ReadOnlyMemory<byte> body) =>
         body.IsEmpty ? null : System.Text.Encoding.UTF8.GetString(body.Span);
 
-    private static (ReadIndexReply? ReadIndex, long Clock) ReadConfirmReply(ReadOnlyMemory<byte> body)
+    private static (ReadIndexReply? ReadIndex, long Clock, long Time) ReadConfirmReply(ReadOnlyMemory<byte> body)
     {
         var reader = new FrameReader(body.Span);
         var readIndex = new ReadIndexReply(reader.Int64(), reader.Int64());
-        return (readIndex.Index > 0 ? readIndex : null, reader.Remaining > 0 ? reader.Int64() : 0);
+        var clock = reader.Remaining > 0 ? reader.Int64() : 0;
+        return (readIndex.Index > 0 ? readIndex : null, clock, reader.Remaining > 0 ? reader.Int64() : 0);
     }
 }

@@ -89,19 +89,59 @@ public sealed class ClusterClockTests
     }
 
     [Theory]
-    [MemberData(nameof(Jumps))]
-    public void Of_two_clocks_that_differ_the_confirmed_time_counts(string jump)
+    [InlineData(25)]
+    [InlineData(-25)]
+    [InlineData(1)]
+    public void A_clock_that_is_off_within_the_limit_gives_way_too(int seconds)
     {
-        var wrong = TimeSpan.Parse(jump, CultureInfo.InvariantCulture);
+        _own.Jump(TimeSpan.FromSeconds(seconds));
+        Assert.Equal(Noon, Heard("n2", "n3").GetUtcNow());
+    }
+
+    [Fact]
+    public void A_follower_whose_clocks_drift_goes_by_the_leaders_time()
+    {
+        var clock = Heard("n2", "n3");
+        for (var second = 1; second <= 3600; second++)
+        {
+            _own.Pass(TimeSpan.FromSeconds(1.02));
+            var now = Noon + TimeSpan.FromSeconds(second);
+            clock.Observe("n2", now, _own.GetTimestamp(), confirmed: now);
+            if (second > ClusterClock.Remembered.TotalSeconds)
+            {
+                Assert.Equal(now, clock.GetUtcNow());
+            }
+        }
+    }
+
+    [Fact]
+    public void A_follower_follows_a_jump_of_all_clocks_as_soon_as_the_leader()
+    {
+        var clock = Heard("n2");
+        _own.Jump(TimeSpan.FromDays(3));
+        clock.Observe("n2", _own.GetUtcNow(), _own.GetTimestamp(), confirmed: Noon);
+        Assert.Equal(Noon, clock.GetUtcNow());
+
+        _own.Pass(ClusterClock.Settled);
+        clock.Observe("n2", _own.GetUtcNow(), _own.GetTimestamp(), confirmed: Noon + ClusterClock.Settled);
+        Assert.Equal(_own.GetUtcNow(), clock.GetUtcNow());
+    }
+
+    [Theory]
+    [InlineData(25)]
+    [InlineData(-25)]
+    [InlineData(86_400)]
+    [InlineData(-86_400)]
+    public void Of_two_clocks_that_differ_the_confirmed_time_counts(int seconds)
+    {
+        var wrong = TimeSpan.FromSeconds(seconds);
         var right = new ClusterClock(_own, Limit);
-        right.ObserveConfirmed(Noon);
-        Hear(right, Noon + wrong, "n2");
+        right.Observe("n2", Noon + wrong, _own.GetTimestamp(), confirmed: Noon);
         Assert.Equal(Noon, right.GetUtcNow());
 
         _own.Jump(wrong);
         var off = new ClusterClock(_own, Limit);
-        off.ObserveConfirmed(Noon);
-        Hear(off, Noon, "n2");
+        off.Observe("n2", Noon, _own.GetTimestamp(), confirmed: Noon);
         Assert.Equal(Noon, off.GetUtcNow());
     }
 
