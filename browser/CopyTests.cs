@@ -39,6 +39,7 @@ public sealed class CopyTests
         await stage.SendAsync(
             HttpMethod.Put, "/v1/tables/stock",
             """{"leaderless":{},"conflicts":"merge","columns":[{"name":"n","type":"number","merge":"sum"}]}""");
+        stage.Expected.Add("504");
         await page.RouteAsync("**/v1/tables/stock/rows{,/*}", async route =>
         {
             if (route.Request.Method != "GET")
@@ -52,11 +53,14 @@ public sealed class CopyTests
         await Assertions.Expect(page.Locator("#value")).ToHaveValueAsync("{\n  \"n\": 0\n}");
         await page.Locator("#value").FillAsync("""{"n":10}""");
         await stage.PressAsync("Create");
-        await Assertions.Expect(page.Locator(".facts")).ToContainTextAsync("Version2");
+        await stage.SaysAsync("Nobody knows");
+        await page.GetByRole(AriaRole.Link, new() { Name = "Look at the row" }).ClickAsync();
+        await page.GetByRole(AriaRole.Button, new() { Name = "Leave" }).ClickAsync();
+        await Assertions.Expect(page.Locator(".facts")).ToContainTextAsync("Version1");
 
         await page.Locator("#value").FillAsync("""{"n":15}""");
         await stage.PressAsync("Save");
-        await stage.SaysAsync("Saved");
+        await stage.SaysAsync("Nobody knows");
 
         using var rows = System.Text.Json.JsonDocument.Parse(await stage.ReadAsync("/v1/tables/stock/rows"));
         var row = Assert.Single(rows.RootElement.GetProperty("items").EnumerateArray());

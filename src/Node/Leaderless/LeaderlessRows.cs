@@ -253,7 +253,9 @@ internal sealed class LeaderlessRows(CopyParts parts, Quorums quorums, Transitio
 
         if (write.Replaced is not { } seen)
         {
+            // One of the open versions may be this write's own, and then "nothing was done" would be wrong.
             return live > 1 && (write.Wanted.IsDelete || write.Table.Conflicts == ConflictRule.Prompt)
+                && !write.MayFollowItself(isThere: true, hasChanged: false)
                 ? new RowOutcome.ConflictOpen(live)
                 : null;
         }

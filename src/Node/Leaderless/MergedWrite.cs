@@ -16,6 +16,11 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
     {
         var (wanted, forms) = (write.Wanted, write.Table.Forms);
         var row = MergedCopy.At(known.Merged ?? MergedRow.None, write.Clock.Now);
+        if (MayFollowItself(row))
+        {
+            return new Stamped(new RowOutcome.NotRepeated());
+        }
+
         if (wanted.IsDelete)
         {
             // Without branches an update that outlives the delete takes its head.
@@ -42,11 +47,6 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
         if (edit.HasOverflowed)
         {
             return new Stamped(new RowOutcome.SumTooLong());
-        }
-
-        if (edit.HasMovedSum && MayFollowItself(row))
-        {
-            return new Stamped(new RowOutcome.NotRepeated());
         }
 
         var before = row.IsThere ? MergedCopy.VersionOf(row) : null;
@@ -92,8 +92,9 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
         return default;
     }
 
-    /// <summary>Whether the row has writes since the read, of which one may be an earlier attempt.</summary>
-    private bool MayFollowItself(MergedRow row) => IsUnsurePut && write.Read?.HasSeen(row) == false;
+    /// <summary>A context names only the writes by which a row is there, so one of a missing row has none.</summary>
+    private bool MayFollowItself(MergedRow row) => write.MayFollowItself(
+        row.IsThere, hasChanged: row.IsThere ? write.Read?.HasSeen(row) == false : write.Read?.Seen.Origins.Length > 0);
 
     private RowOutcome? Refuse(MergedRow row)
     {
@@ -116,12 +117,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
             return new RowOutcome.TooManyItems(write.MostItems);
         }
 
-        if (write.Read?.Fits(row, write.Table.Forms) != false)
-        {
-            return null;
-        }
-
-        return MayFollowItself(row) ? new RowOutcome.NotRepeated() : new RowOutcome.StaleContext();
+        return write.Read?.Fits(row, write.Table.Forms) == false ? new RowOutcome.StaleContext() : null;
     }
 
     private bool StatesMoreThan(long most)

@@ -83,7 +83,8 @@ internal abstract record RowOutcome
     public sealed record BehindContext : RowOutcome;
 
     /// <summary>
-    /// An earlier attempt may have been applied, and a second one would count twice. This one did nothing.
+    /// An earlier attempt may have been applied, and a second one would count twice or undo later writes. This one
+    /// did nothing.
     /// </summary>
     public sealed record NotRepeated : RowOutcome;
 

@@ -46,6 +46,16 @@ internal readonly record struct VersionedWrite(
         && (Wanted.Value is not null || Wanted.Defaults is not null
             || (Wanted.IsDelete && (Table.Conflicts == ConflictRule.Newest || Wanted.Context is not null)));
 
+    /// <summary>
+    /// Whether its sender can't tell if it is a repeat, and the row may show an earlier attempt. A second one would
+    /// undo what others did since. A put without a context counts as one whose writer found no row.
+    /// </summary>
+    /// <param name="isThere">Whether the row is there.</param>
+    /// <param name="hasChanged">Whether it was written or deleted since the read of the context.</param>
+    public bool MayFollowItself(bool isThere, bool hasChanged) =>
+        Wanted is { Repetition: Repetition.Maybe, Steps: null }
+        && (Wanted.IsDelete ? isThere && hasChanged : hasChanged || (isThere && Replaced is null));
+
     /// <summary>Makes the only version of a row, with a time after the row's and after <paramref name="floor"/>.</summary>
     public Stamped Replace(RowVersions row, ulong origin, long floor)
     {
@@ -64,7 +74,11 @@ internal readonly record struct VersionedWrite(
             Clock.Next(Math.Max(floor, Tombstones.Latest(row.Seen.With(Replaced ?? Seen.Nothing)))), origin);
         if (Table.Conflicts != ConflictRule.Merge)
         {
-            return Beside(row, VersionAt(row, stamp));
+            var now = Clock.Now;
+            var isThere = row.Versions.Any(version => Tombstones.IsLive(version, now));
+            return MayFollowItself(isThere, hasChanged: Replaced?.Covers(row.Seen) == false)
+                ? new Stamped(new RowOutcome.NotRepeated())
+                : Beside(row, VersionAt(row, stamp));
         }
 
         try

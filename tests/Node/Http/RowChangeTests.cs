@@ -77,19 +77,54 @@ public sealed class RowChangeTests
     }
 
     [Theory]
-    [InlineData(0, 200)]
-    [InlineData(2000, 504)]
-    public async Task Put_that_a_browser_sends_again_counts_once(int elements, int repeated)
+    [InlineData(0)]
+    [InlineData(2000)]
+    public async Task Put_that_a_browser_sends_again_counts_once(int elements)
     {
         await using var node = await StartAsync(Merged);
         await node.SendAsync("PUT", Row, Whole(10, elements));
         string[] headers = [$"Raft-Resolve: {(await node.GetAsync(Row))["Raft-Context"]}", "Idempotency-Repeat: maybe"];
 
         Assert.Equal(200, (await node.SendAsync("PUT", Row, Whole(15, elements), headers)).Status);
-        Assert.Equal(repeated, (await node.SendAsync("PUT", Row, Whole(15, elements), headers)).Status);
+        Assert.Equal(504, (await node.SendAsync("PUT", Row, Whole(15, elements), headers)).Status);
         await node.SendAsync("PATCH", Row, """[{"op":"add","column":"stock","by":-5}]""", Json);
         Assert.Equal("unknown", (await node.SendAsync("PUT", Row, Whole(15, elements), headers)).Outcome);
         Assert.Equal(10, (await node.GetAsync(Row)).Json.GetProperty("stock").GetInt32());
+    }
+
+    [Theory]
+    [InlineData("merge", "create", "PUT")]
+    [InlineData("merge", "create from a 404", "PUT")]
+    [InlineData("merge", "save", "PUT")]
+    [InlineData("merge", "save", "DELETE")]
+    [InlineData("merge", "delete", "PUT")]
+    [InlineData("record", "create", "PUT")]
+    [InlineData("record", "save", "PUT")]
+    [InlineData("record", "save", "DELETE")]
+    [InlineData("record", "delete", "PUT")]
+    [InlineData("prompt", "create", "PUT")]
+    public async Task Write_that_a_browser_sends_again_undoes_no_later_one(string rule, string mine, string theirs)
+    {
+        await using var node = await StartAsync($$"""{"leaderless":{},"conflicts":"{{rule}}"}""");
+        await node.SendAsync("PUT", Row, """{"n":1}""");
+        if (mine.StartsWith("create", StringComparison.Ordinal))
+        {
+            await node.SendAsync("DELETE", Row);
+        }
+
+        string[] headers = mine == "create"
+            ? ["Idempotency-Repeat: maybe"]
+            : ["Idempotency-Repeat: maybe", $"Raft-Resolve: {(await node.GetAsync(Row))["Raft-Context"]}"];
+        var (verb, body) = mine == "delete" ? ("DELETE", null) : ("PUT", """{"n":2}""");
+        Assert.InRange((await node.SendAsync(verb, Row, body, headers)).Status, 200, 201);
+        await node.SendAsync(theirs, Row, theirs == "PUT" ? """{"n":3}""" : null);
+        var before = await node.GetAsync(Row);
+
+        var again = await node.SendAsync(verb, Row, body, headers);
+
+        var after = await node.GetAsync(Row);
+        Assert.Equal((504, "unknown"), (again.Status, again.Outcome));
+        Assert.Equal(theirs == "PUT" ? before.Text : "absent", theirs == "PUT" ? after.Text : after.Code);
     }
 
     [Theory]

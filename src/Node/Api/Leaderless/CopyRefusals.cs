@@ -26,9 +26,8 @@ internal static class CopyRefusals
         { Retryable = true },
         RowOutcome.NotRepeated => new Problem(
             ProblemCode.CopiesTimeout,
-            "an earlier attempt may have been applied, and a second one would count twice in the row's sums, so this "
-            + "one did nothing. "
-            + "Read the row before you write it again")
+            "an earlier attempt may have been applied, and a second one could count twice or undo a later write, so "
+            + "this one did nothing. Read the row before you write it again")
         { Outcome = ProblemOutcome.Unknown },
         RowOutcome.Unreadable => new Problem(
             ProblemCode.Internal,

@@ -49,9 +49,6 @@ public sealed class MergedEdit
     /// <summary>Whether <see cref="Add"/> has given a sum more digits than a row shows.</summary>
     public bool HasOverflowed { get; private set; }
 
-    /// <summary>Whether a put or a patch has stated a change of a sum, to another value than it has here.</summary>
-    public bool HasMovedSum { get; private set; }
-
     /// <summary>Writes the whole row.</summary>
     /// <param name="json">The row, a JSON object.</param>
     /// <param name="read">What its writer was shown, if that <see cref="ReadContext.Fits"/>; null for the row as it is
@@ -328,7 +325,6 @@ public sealed class MergedEdit
         var change = Minus(value, isCurrent ? sum.Total() : read!.SumOf(name));
         if (SumParts.Takes(value) && !IsZero(change))
         {
-            HasMovedSum |= !IsZero(Minus(value, sum.Total()));
             sum = AssignsSums ? sum.Assigned(value, _seen, _stamp) : sum.Plus(change, _stamp);
         }
 

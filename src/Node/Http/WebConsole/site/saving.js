@@ -106,14 +106,16 @@ export function rowWriter(view) {
       } else if (unleased && failure.status === 400 && failure.problem.field === 'lease') {
         await change(method, unleased, headers, mine, seen);
       } else if (failure instanceof NoAnswer || failure.isUnknown) {
-        tell(unknown(failure, () => alone(() => change(method, at, headers, mine, seen, unleased))));
+        tell(unknown(failure, at, () => alone(() => change(method, at, headers, mine, seen, unleased))));
       } else {
         tell(refusalNotice(failure));
       }
     }
   }
 
-  function unknown(failure, repeat) {
+  function unknown(failure, at, repeat) {
+    // The page may have made a new row's key, so only the address has it.
+    const made = isNew && isCopied && decodeURIComponent(at.split('?')[0].split('/').at(-1));
     return notice(
       'warn',
       h(
@@ -129,7 +131,13 @@ export function rowWriter(view) {
           ? 'Asking again is a new write, which may replace another’s.'
           : 'Asked again under the same name, it is done once, however often you ask.',
       ),
-      h('div', { class: 'buttons' }, button('Ask again', repeat), !isNew && button('Look at the row', view.reload)),
+      h(
+        'div',
+        { class: 'buttons' },
+        button('Ask again', repeat),
+        !isNew && button('Look at the row', view.reload),
+        made && h('a', { class: 'button', href: linkOf(table, made) }, 'Look at the row'),
+      ),
     );
   }
 
