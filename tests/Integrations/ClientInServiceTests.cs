@@ -29,8 +29,10 @@ public sealed class ClientInServiceTests : NodeTests
         var json = """{"name":"Ada","logins":1,"since":1815}"""u8.ToArray();
         await users.Rows.PutAsync("ada", json, new() { TimeToLive = Hour }, Cancellation);
 
-        await users.UpdateAsync("ada", user => user! with { Logins = 2 }, cancellationToken: Cancellation);
+        var updated = await users.UpdateAsync(
+            "ada", user => user! with { Logins = 2 }, cancellationToken: Cancellation);
 
+        Assert.InRange(updated.TimeLeft.GetValueOrDefault(), TimeSpan.FromMilliseconds(1), Hour);
         var row = (await users.Rows.GetAsync("ada", cancellation: Cancellation)).Row!;
         Assert.Equal("""{"name":"Ada","logins":2,"since":1815}""", row.Text);
         Assert.NotNull(row.Lease);

@@ -47,6 +47,7 @@ internal static class RowUpdate
                     return new Row(key, value, write.ContentType, written.Revision, written.Version, Created: null)
                     {
                         Lease = write.Lease,
+                        TimeLeft = TimeLeftAfter(write, read),
                     };
                 }
             }
@@ -86,6 +87,13 @@ internal static class RowUpdate
             ? Overlay([], [], after)
             : Overlay(JsonObject.Create(versions[taken])!, before[taken], after);
     }
+
+    /// <summary>The answer to a put does not tell it. A row that keeps its lease has at most what was read.</summary>
+    private static TimeSpan? TimeLeftAfter(WriteOptions write, Row? read) => write.TimeToLive switch
+    {
+        null => write.Lease is not null && write.Lease == read?.Lease ? read.TimeLeft : null,
+        var stated => stated == Timeout.InfiniteTimeSpan ? null : stated,
+    };
 
     private static byte[] Overlay(JsonObject row, JsonObject before, JsonObject after)
     {
