@@ -31,6 +31,7 @@ public static class ExitCodes
     public const int ReplicasDiffer = 8;
 
     /// <summary>The write is applied, but not on every voter's disk yet, as <c>--durability all</c> asks.</summary>
+    /// <remarks>A write that has not come back from its home site ends so too.</remarks>
     public const int NotOnEveryDisk = 9;
 
     /// <summary>A fault in raftctl itself.</summary>

@@ -31,7 +31,10 @@ internal sealed record Failure(int ExitCode, string Code, string Message, string
             ExitCodes.Refused, denied.Code!, denied.Message, "Give a token with --token-file, RAFT_TOKEN_FILE or RAFT_TOKEN; 'raftctl token create' makes one."),
         RaftClusterException { Code: "durability-timeout", Outcome: Outcome.Applied } late => new(
             ExitCodes.NotOnEveryDisk, "durability-timeout", late.Message,
-            "It is applied, and on the disks of a majority; 'raftctl status' shows which voter lags, or is away.", late.Outcome),
+            late.Message.Contains("at the site", StringComparison.Ordinal)
+                ? "Don't write it again; 'raftctl site list' shows how far this site lags."
+                : "It is applied, and on the disks of a majority; 'raftctl status' shows which voter lags, or is away.",
+            late.Outcome),
         RaftClusterException { Problem.Status: 404 } absent => new(
             ExitCodes.NotFound, absent.Code ?? "absent", absent.Message, Hint: null, absent.Outcome),
         RaftClusterException refused => new(

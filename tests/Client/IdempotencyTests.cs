@@ -111,6 +111,20 @@ public sealed class IdempotencyTests : IDisposable
         Assert.Equal((Outcome.Applied, "durability-timeout"), (late.Outcome, late.Code));
     }
 
+    [Theory]
+    [InlineData(412, "precondition-failed")]
+    [InlineData(403, "forbidden")]
+    public async Task Write_that_is_applied_at_its_home_stays_applied(int status, string code)
+    {
+        using var client = _script.Problem(504, "durability-timeout", "applied", retryable: true)
+            .Problem(status, code, "not-applied", retryable: false).Client(_time);
+
+        var late = await Assert.ThrowsAsync<RaftClusterException>(
+            () => client.PutAsync("a", "v"u8.ToArray(), null, Cancellation));
+
+        Assert.Equal((Outcome.Applied, "durability-timeout"), (late.Outcome, late.Code));
+    }
+
     [Fact]
     public async Task A_refusal_by_precondition_is_what_became_of_the_key()
     {

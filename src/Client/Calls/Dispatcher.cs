@@ -87,6 +87,9 @@ internal sealed class Dispatcher(RaftClusterOptions options, HttpMessageInvoker 
 
             switch (RetryPolicy.Decide(call.Kind, attempt))
             {
+                case not Verdict.Retry when failures.Applied is { } applied
+                    && attempt is not Attempt.Answered { Status: < HttpStatusCode.MultipleChoices }:
+                    throw applied;
                 case Verdict.Done when Known(attempt):
                     return Accept(call, (Attempt.Answered)attempt with { Attempts = attempts }, endpoint);
                 case Verdict.Fail when Known(attempt):

@@ -9,14 +9,22 @@ internal sealed class Failures
     /// <summary>Whether some attempt left open that the write happens.</summary>
     internal bool LeftOpen { get; private set; }
 
+    /// <summary>What a node said of a write that is applied. No later failure changes that.</summary>
+    internal RaftClusterException? Applied { get; private set; }
+
     internal void Note(Uri endpoint, Attempt attempt, bool leavesOpen)
     {
         (_last[endpoint], _lastEndpoint) = (attempt, endpoint);
-        LeftOpen |= leavesOpen;
+        if (attempt is Attempt.Answered { Problem.Outcome: Outcome.Applied } late)
+        {
+            Applied = new RaftClusterException(late.Failure, endpoint);
+        }
+
+        LeftOpen |= leavesOpen || Applied is not null;
     }
 
     /// <summary>The failure of a call that was tried until its patience ended. Unless left open, a write was certainly not applied.</summary>
-    internal RaftClusterException AsException() => LeftOpen ? Unknown() : Unavailable();
+    internal RaftClusterException AsException() => Applied ?? (LeftOpen ? Unknown() : Unavailable());
 
     private OutcomeUnknownException Unknown()
     {

@@ -39,6 +39,9 @@ internal static class RetryPolicy
         (Attempt.Answered answer, CallKind.Read) => AfterRead(answer),
         // A table without a leader keeps no idempotency keys: sent again, this would be a new write.
         (Attempt.Answered { Problem.Code: "copies-timeout" }, _) => Verdict.Unknown,
+        // The write is applied at its home, and a repeat under its key waits on until it has come to this site.
+        (Attempt.Answered { Problem: { Outcome: Outcome.Applied, Retryable: true } }, CallKind.RepeatableWrite) =>
+            Verdict.Retry,
         (Attempt.Answered answer, CallKind.Write) => AfterWrite(answer),
         // What a plain write must leave unknown, a second sending finds out.
         (Attempt.Answered answer, CallKind.RepeatableWrite) =>

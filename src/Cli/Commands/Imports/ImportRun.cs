@@ -44,15 +44,16 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     /// <summary>Nodes take no shorter time to live.</summary>
     private static readonly TimeSpan _shortestLife = TimeSpan.FromMilliseconds(100);
 
+    private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(200);
+
     private readonly ProgressLine _progress = new(context.Terminal);
     private readonly WriteOptions _options = new() { When = plan.KeepsExisting ? Precondition.Absent : Precondition.None };
 
     // The later of two rows with one key counts: it waits until the earlier one is written.
     private readonly ConcurrentDictionary<string, Task> _underWay = new(StringComparer.Ordinal);
 
-    private readonly Lazy<Task<bool>> _hasDefaultTtl = new(async () =>
-        (await client.Tables.GetAsync(plan.Table!, cancellation: context.Cancellation))?.Leaderless?.TimeToLive
-        is not null);
+    private readonly Lazy<Task<TableDefinition?>> _table = new(
+        () => client.Tables.GetAsync(plan.Table!, cancellation: context.Cancellation));
 
     private long _tried;
     private long _written;
@@ -62,6 +63,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     private long _expired;
     private long _refused;
     private long _unknown;
+    private long _late;
     private long _flagged;
     private volatile Stop? _stop;
 
@@ -90,7 +92,19 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         }
 
         await SayAsync(reader);
-        return _refused > 0 ? ExitCodes.Refused : ExitCodes.Ok;
+        if (_late > 0)
+        {
+            await context.Terminal.Error.WriteLineAsync(
+                $"{Rows(_late)} written, but had not come back from the home site in time. "
+                + "'raftctl site list' shows how far it lags.");
+        }
+
+        return (_refused, _late) switch
+        {
+            ( > 0, _) => ExitCodes.Refused,
+            (_, > 0) => ExitCodes.NotOnEveryDisk,
+            _ => ExitCodes.Ok,
+        };
     }
 
     /// <summary>The rows that are to be written, each when no other with its key is under way.</summary>
@@ -169,17 +183,23 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         try
         {
             var mustStay = left is null && (row.IsListed || row.IsLeased) && plan.HasColumns
-                && await _hasDefaultTtl.Value;
+                && (await _table.Value)?.Leaderless?.TimeToLive is not null;
             var options = _options with
             {
                 ContentType = row.ContentType,
                 TimeToLive = mustStay ? Timeout.InfiniteTimeSpan : left,
             };
             var result = plan.HasColumns
-                ? await client.Table(plan.Table!).PutAsync(write.Key, row.Value, options, context.Cancellation)
+                ? await PutAsync(write, options)
                 : await client.PutAsync(write.Key, row.Value, options, context.Cancellation);
             _ = result is PutResult.Refused ? Interlocked.Increment(ref _kept) : Interlocked.Increment(ref _written);
             _ = Interlocked.Add(ref _expiring, result is not PutResult.Refused && left is not null ? 1 : 0);
+        }
+        catch (RaftClusterException late) when (late.Outcome is Outcome.Applied)
+        {
+            _ = Interlocked.Increment(ref _written);
+            _ = Interlocked.Increment(ref _late);
+            _ = Interlocked.Add(ref _expiring, left is not null ? 1 : 0);
         }
         catch (Exception refused) when (IsOwnFault(refused))
         {
@@ -193,6 +213,54 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             }
 
             _stop ??= new Stop(row, failed);
+        }
+    }
+
+    /// <summary>Writes a row of a table, and again while too few copies confirm it and the timeout lasts.</summary>
+    private async Task<PutResult> PutAsync(Writing write, WriteOptions options)
+    {
+        var (rows, time) = (client.Table(plan.Table!), context.Terminal.Time);
+        var began = time.GetTimestamp();
+        OutcomeUnknownException? open = null;
+        while (true)
+        {
+            try
+            {
+                return await rows.PutAsync(write.Key, write.Row.Value, options, context.Cancellation);
+            }
+            catch (OutcomeUnknownException unknown) when (unknown.Code is "copies-timeout")
+            {
+                open = unknown;
+            }
+            catch (RaftClusterException) when (open is not null)
+            {
+                // That the repeat failed says nothing of the attempt before it.
+                throw open;
+            }
+
+            var isSafe = await IsRepeatSafeAsync();
+            var left = context.Timeout - time.GetElapsedTime(began) - _pause;
+            if (!isSafe || left < _pause || _stop is not null)
+            {
+                throw open;
+            }
+
+            await Task.Delay(_pause, time, context.Cancellation);
+            options = options with { Patience = left };
+        }
+    }
+
+    /// <summary>A put that reaches few copies adds its difference to a sum, and so may count twice.</summary>
+    private async Task<bool> IsRepeatSafeAsync()
+    {
+        try
+        {
+            return await _table.Value is { } table
+                && !(table.Columns ?? []).Any(static column => column.Merge == ColumnMerge.Sum);
+        }
+        catch (RaftClusterException)
+        {
+            return false;
         }
     }
 
@@ -219,9 +287,10 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
 
     private string WhereItEnded(Exception failure)
     {
+        var kept = _kept > 0 ? $", {Rows(_kept)} there already" : "";
         var others = string.Create(
             CultureInfo.InvariantCulture,
-            $"{Rows(_written)} written{(_unknown > 0 ? $", and up to {_unknown} more may be" : "")}.");
+            $"{Rows(_written)} written{kept}{(_unknown > 0 ? $", and up to {_unknown} more may be" : "")}.");
         var fate = failure is OutcomeUnknownException ? "may not have been written" : "was not written";
         return _stop is not { } stop || failure is OperationCanceledException ? others
             : $"{Place(stop.Row)} {fate}, and ended it; {others} {NextStep(failure)}";

@@ -293,6 +293,7 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
                     $"the write is applied at the site {site.Name}, and has not come here yet")
                 {
                     Outcome = ProblemOutcome.Applied,
+                    Retryable = request.Options.IsRepeatable,
                 });
             return;
         }
