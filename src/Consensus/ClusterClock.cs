@@ -34,11 +34,17 @@ public sealed class ClusterClock(TimeProvider own, TimeSpan limit) : TimeProvide
     private (long Ahead, long Since)? _jump;
     private long _slept;
 
+    // The lowest that the time was since Advanced was last raised.
+    private long _lowest = long.MaxValue;
+
     // Whether two wall clocks ever agreed with the time that counts. Before that it may have been wrong from the start.
     private bool _isConfirmed;
 
     // The confirmed time that another node told last. A follower hears only the leader, which hears all.
     private Heard? _told;
+
+    /// <summary>The time was set forward by more than a second, so what was counted to a time of day is late.</summary>
+    public event EventHandler? Advanced;
 
     /// <inheritdoc/>
     public override long TimestampFrequency => own.TimestampFrequency;
@@ -72,12 +78,23 @@ public sealed class ClusterClock(TimeProvider own, TimeSpan limit) : TimeProvide
     public override DateTimeOffset GetUtcNow()
     {
         var wall = AheadOf(own, out var now);
+        long ahead;
+        bool hasAdvanced;
         lock (_gate)
         {
-            _ahead = Judge(wall, now);
+            _lowest = Math.Min(_lowest, _ahead);
+            ahead = _ahead = Judge(wall, now);
             _readAt = Math.Max(_readAt, now);
-            return new DateTimeOffset(now + _ahead, TimeSpan.Zero);
+            hasAdvanced = ahead - _lowest > TimeSpan.TicksPerSecond;
+            _lowest = hasAdvanced ? ahead : _lowest;
         }
+
+        if (hasAdvanced)
+        {
+            Advanced?.Invoke(this, EventArgs.Empty);
+        }
+
+        return new DateTimeOffset(now + ahead, TimeSpan.Zero);
     }
 
     /// <summary>Takes note of another node's clock.</summary>

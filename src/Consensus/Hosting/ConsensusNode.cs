@@ -26,7 +26,10 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
         new(options, storage, stop ?? FailStop.Now, loggers, time ?? TimeProvider.System);
 
     /// <inheritdoc/>
-    public TimeProvider Clock => _parts.Clock;
+    TimeProvider IClusterStatus.Clock => Clock;
+
+    /// <inheritdoc cref="IClusterStatus.Clock"/>
+    public ClusterClock Clock => _parts.Clock;
 
     /// <inheritdoc/>
     public ConsensusStatus Status => _parts.Report.Status;

@@ -52,7 +52,7 @@ internal sealed partial class PeerClocks(ClusterClock clock, TimeSpan limit, ILo
 
         if (isOff == 1)
         {
-            Log.Off(logger, (long)error.TotalMilliseconds);
+            Log.Off(logger, (long)error.Duration().TotalMilliseconds, error > TimeSpan.Zero ? "ahead of" : "behind");
         }
         else
         {
@@ -70,8 +70,9 @@ internal sealed partial class PeerClocks(ClusterClock clock, TimeSpan limit, ILo
         [LoggerMessage(1102, LogLevel.Warning, "the clock of {Peer} is {Skew} ms ahead of the time that counts here; more than {Limit} ms is too much")]
         public static partial void Skewed(ILogger logger, string peer, long skew, long limit);
 
-        [LoggerMessage(1105, LogLevel.Error, "this machine's clock is {Skew} ms ahead of the other nodes', and history goes by theirs: set the clock")]
-        public static partial void Off(ILogger logger, long skew);
+        [LoggerMessage(1105, LogLevel.Error, "this machine's clock is {Skew} ms {Side} the other nodes', and history "
+            + "goes by theirs: set the clock. If only one other node runs, its clock may be the wrong one")]
+        public static partial void Off(ILogger logger, long skew, string side);
 
         [LoggerMessage(1106, LogLevel.Information, "this machine's clock agrees with the other nodes' again")]
         public static partial void Right(ILogger logger);

@@ -139,6 +139,7 @@ internal sealed partial class NodeHost(
         {
             await using var leases = new LeaseKeeper(consensus, store, time);
             store.LeaseListener = leases;
+            consensus.Clock.Advanced += (_, _) => leases.RecountDeadlines();
             var connections = new NodeConnections(ConnectionLimits.OfProcess(options.MaxConnections), logging, time);
             await using var leaderless = new LeaderlessNode(
                 LeaderlessOptions.Of(options, folder.Path, space) with

@@ -19,6 +19,9 @@ public sealed partial class LeaseKeeper
         }
     }
 
+    /// <summary>Counts to the deadlines of shared rows anew, after the cluster's time was set forward.</summary>
+    internal void RecountDeadlines() => Volatile.Read(ref _tenure)?.Recounts.Writer.TryWrite(true);
+
     /// <inheritdoc/>
     public void Renewed(long id, long created, long ttlMs, long leftMs)
     {
@@ -26,6 +29,15 @@ public sealed partial class LeaseKeeper
         {
             _tenure?.Book.Renew(id, created, TimeSpan.FromMilliseconds(ttlMs), Now + TimeSpan.FromMilliseconds(leftMs));
             Arm();
+        }
+    }
+
+    private async Task RecountWhenAskedAsync(Tenure tenure)
+    {
+        while (true)
+        {
+            _ = await tenure.Recounts.Reader.ReadAsync(tenure.Over).ConfigureAwait(false);
+            await KeepDeadlinesAsync(tenure).ConfigureAwait(false);
         }
     }
 

@@ -178,7 +178,8 @@ public sealed partial class LeaseKeeper : ILeaseListener, IAsyncDisposable
             Load(tenure);
             await KeepDeadlinesAsync(tenure).ConfigureAwait(false);
             await WaitForSiteId(tenure.Over).ConfigureAwait(false);
-            await await Task.WhenAny(EndDueAsync(tenure), EndPostponedAsync(tenure)).ConfigureAwait(false);
+            await await Task.WhenAny(EndDueAsync(tenure), EndPostponedAsync(tenure), RecountWhenAskedAsync(tenure))
+                .ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (tenure.IsOver)
         {

@@ -21,6 +21,9 @@ internal sealed class Tenure(long term)
     /// <summary>The leases whose time is over, and whose rows wait for room on the disks.</summary>
     public Channel<DueLease> Postponed { get; } = Channel.CreateUnbounded<DueLease>();
 
+    /// <summary>Has an item when the deadlines of shared rows are to be counted anew.</summary>
+    public Channel<bool> Recounts { get; } = Channel.CreateBounded<bool>(1);
+
     /// <summary>When the timer is set to go off; null when it is not set.</summary>
     public TimeSpan? Armed { get; set; }
 

@@ -161,6 +161,19 @@ public sealed class ClusterClockTests
     }
 
     [Fact]
+    public void A_step_forward_is_told_once()
+    {
+        var (clock, told) = (new ClusterClock(_own, Limit), 0);
+        clock.Advanced += (_, _) => told++;
+        Hear(clock, Noon - TimeSpan.FromHours(1), "n2");
+        Assert.Equal((Noon - TimeSpan.FromHours(1), 0), (clock.GetUtcNow(), told));
+
+        Hear(clock, Noon, "n3");
+
+        Assert.Equal((Noon, Noon, 1), (clock.GetUtcNow(), clock.GetUtcNow(), told));
+    }
+
+    [Fact]
     public void A_time_taken_from_one_node_gives_way_to_a_majority()
     {
         var clock = new ClusterClock(_own, Limit);

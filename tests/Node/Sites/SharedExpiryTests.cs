@@ -200,6 +200,11 @@ public sealed class SharedExpiryTests
             leader.Lead();
             keeper.Start();
             await UntilAsync(() => Task.FromResult(keeper.Peek(lease) == TimeSpan.FromSeconds(secondsLeft)));
+
+            // The cluster's time is set forward.
+            time.Advance(TimeSpan.FromSeconds(secondsLeft - 30));
+            keeper.RecountDeadlines();
+            await UntilAsync(() => Task.FromResult(keeper.Peek(lease) == TimeSpan.FromSeconds(30)));
         }
 
         // Keep-alives of these rows are not in the log, so they get a full term.
