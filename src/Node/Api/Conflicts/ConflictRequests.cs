@@ -33,25 +33,8 @@ internal static class ConflictRequests
             return;
         }
 
-        // One row more than asked for says where the next page begins.
         start = prefix.AsSpan().SequenceCompareTo(start) > 0 ? prefix : start;
-        var read = table!.Definition.Leaderless is null
-            ? SharedConflicts.Read(request, table, start, limit + 1)
-            : await CopiedVersions.ListAsync(request, table, start, limit + 1);
-        if (read is null)
-        {
-            await request.RefuseAsync(Refusals.WaitingRows());
-            return;
-        }
-
-        var found = read.TakeWhile(row => row.Key.AsSpan().StartsWith(prefix)).ToList();
-        var (count, bytes) = (0, 0L);
-        while (count < Math.Min(found.Count, limit) && bytes < MostBytes)
-        {
-            bytes += found[count++].Length;
-        }
-
-        await request.AnswerAsync(new Result.ConflictsListed(table, [.. found.Take(count)], count < found.Count ? found[count].Key : null));
+        await WithRoomAsync(request, () => AnswerPageAsync(request, table!, prefix, start, limit));
     }
 
     /// <summary>Answers with the versions of a row of a shared table.</summary>
@@ -63,6 +46,68 @@ internal static class ConflictRequests
             return;
         }
 
+        await WithRoomAsync(request, () => AnswerSharedAsync(request, table, key));
+    }
+
+    /// <summary>
+    /// Takes room before rows are read: for a page, and for a row of two long versions at its end. Reads of conflicts
+    /// leave half of the room to ranges.
+    /// </summary>
+    private static async ValueTask WithRoomAsync(RequestContext request, Func<ValueTask> answer)
+    {
+        var room = request.Node.LongReads.Waiting;
+        var spared = room.Most / 2;
+        var bytes = Math.Min(MostBytes + (2L * request.Node.Options.MaxValue), spared);
+        try
+        {
+            using var deadline = request.StartDeadline();
+            using var left = deadline.EndWith(request.Aborted);
+            while (!room.TryTake(bytes, spared))
+            {
+                await room.WaitAsync(() => room.Free >= bytes + spared, deadline.Token);
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            await request.RefuseAsync(Refusals.WaitingRows());
+            return;
+        }
+
+        try
+        {
+            await answer();
+        }
+        finally
+        {
+            room.Return(bytes);
+        }
+    }
+
+    private static async ValueTask AnswerPageAsync(
+        RequestContext request, Table table, byte[] prefix, byte[]? start, int limit)
+    {
+        // One row more than asked for says where the next page begins.
+        var read = table.Definition.Leaderless is null
+            ? ReadShared()
+            : await CopiedVersions.ListAsync(request, table, start, limit + 1);
+        var found = read.TakeWhile(row => row.Key.AsSpan().StartsWith(prefix)).ToList();
+        var (count, bytes) = (0, 0L);
+        while (count < Math.Min(found.Count, limit) && bytes < MostBytes)
+        {
+            bytes += found[count++].Length;
+        }
+
+        await request.AnswerAsync(new Result.ConflictsListed(table, [.. found.Take(count)], count < found.Count ? found[count].Key : null));
+
+        IReadOnlyList<ShownConflict> ReadShared()
+        {
+            using var rows = request.Node.Store.Read();
+            return SharedConflicts.Read(rows, table, start, limit + 1);
+        }
+    }
+
+    private static async ValueTask AnswerSharedAsync(RequestContext request, Table table, byte[] key)
+    {
         using var rows = request.Node.Store.Read();
         var (found, revision) =
             (SharedConflicts.Read(rows, table, key, SiteNames.Read(rows, table.Name)), rows.Position.Revision);

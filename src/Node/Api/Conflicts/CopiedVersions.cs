@@ -13,26 +13,13 @@ internal static class CopiedVersions
     /// <param name="table">The table.</param>
     /// <param name="start">The first key; null for the first of all.</param>
     /// <param name="most">The most rows.</param>
-    /// <returns>Null when no memory for them came in time.</returns>
-    public static async ValueTask<IReadOnlyList<ShownConflict>?> ListAsync(
+    public static async ValueTask<IReadOnlyList<ShownConflict>> ListAsync(
         RequestContext request, Table table, byte[]? start, int most)
     {
-        if (!await TakeRoomAsync(request))
-        {
-            return null;
-        }
-
-        try
-        {
-            var site = SiteOf(request);
-            var found = await request.Node.Leaderless!.Survey.FindConflictsAsync(
-                table, start, most, ConflictRequests.MostBytes, request.Aborted);
-            return [.. found.Select(row => Show(table, row.Key, row.Context, row.Versions, site))];
-        }
-        finally
-        {
-            request.Node.LongReads.Waiting.Return(ConflictRequests.MostBytes);
-        }
+        var site = SiteOf(request);
+        var found = await request.Node.Leaderless!.Survey.FindConflictsAsync(
+            table, start, most, ConflictRequests.MostBytes, request.Aborted);
+        return [.. found.Select(row => Show(table, row.Key, row.Context, row.Versions, site))];
     }
 
     /// <summary>The versions of a row that was read.</summary>
@@ -50,27 +37,6 @@ internal static class CopiedVersions
         {
             var id = string.Create(CultureInfo.InvariantCulture, $"{version.Origin:x16}-{version.Revision}");
             return new(id, site, version.Revision, version.Value, state) { TtlMs = version.TtlMs ?? never };
-        }
-    }
-
-    /// <summary>A page holds its rows while it asks for the next. Pages leave half of the room to ranges.</summary>
-    private static async ValueTask<bool> TakeRoomAsync(RequestContext request)
-    {
-        var room = request.Node.LongReads.Waiting;
-        using var deadline = request.StartDeadline();
-        using var left = deadline.EndWith(request.Aborted);
-        try
-        {
-            while (!room.TryTake(ConflictRequests.MostBytes, spared: room.Most / 2))
-            {
-                await room.WaitAsync(() => room.Free >= ConflictRequests.MostBytes + (room.Most / 2), deadline.Token);
-            }
-
-            return true;
-        }
-        catch (OperationCanceledException)
-        {
-            return false;
         }
     }
 

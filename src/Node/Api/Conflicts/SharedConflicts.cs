@@ -9,43 +9,39 @@ namespace RaftCluster.Node.Api;
 /// <summary>The conflicts of a shared table: versions that lost, or that stand side by side.</summary>
 internal static class SharedConflicts
 {
-    /// <summary>Reads a page.</summary>
-    /// <param name="request">The request.</param>
+    /// <summary>Reads a page. A full one ends with the mere key of the row that begins the next.</summary>
+    /// <param name="rows">A read view.</param>
     /// <param name="table">The table.</param>
     /// <param name="start">The first key; null for the first of all.</param>
-    /// <param name="most">The most rows.</param>
-    public static IReadOnlyList<ShownConflict> Read(RequestContext request, Table table, byte[]? start, int most)
+    /// <param name="most">The most rows with that key; at least 2.</param>
+    public static IReadOnlyList<ShownConflict> Read(IRowReader rows, Table table, byte[]? start, int most)
     {
-        using var rows = request.Node.Store.Read();
         var sites = SiteNames.Read(rows, table.Name);
         var keys = SharedRows.KeysOf(table.Name);
         keys = start is { Length: > 0 } ? keys with { Start = SharedRows.KeyOf(table.Name, start) } : keys;
-        var found = new List<(byte[] Key, List<ShownVersion> Lost)>();
-        var bytes = 0L;
+        var found = new List<ShownConflict>();
+        var (key, lost, bytes) = ((byte[]?)null, new List<ShownVersion>(), 0L);
         foreach (var row in rows.Range(SystemTables.Conflicts, keys, rows.Position.Revision))
         {
             var record = ConflictRecord.Read(row.Value);
-            var key = record.Key.ToArray();
-            if (found.Count == 0 || !found[^1].Key.AsSpan().SequenceEqual(key))
+            if (key is not null && !record.Key.Span.SequenceEqual(key))
             {
-                if (found.Count == most)
+                found.Add(Read(rows, table, key, sites, lost));
+                (key, lost, bytes) = (null, [], bytes + found[^1].Length);
+                if (found.Count + 1 == most || bytes >= ConflictRequests.MostBytes)
                 {
-                    break;
+                    return [.. found, new ShownConflict(record.Key.ToArray(), "", [])];
                 }
-
-                // A full page still names the row with which the next one begins.
-                found.Add((key, []));
-                most = bytes > ConflictRequests.MostBytes ? found.Count : most;
             }
 
-            if (record.Versions.Newest is { } lost)
+            key ??= record.Key.ToArray();
+            if (record.Versions.Newest is { } version)
             {
-                found[^1].Lost.Add(Show(lost, VersionState.Lost, sites));
-                bytes += lost.Content.Length;
+                lost.Add(Show(version, VersionState.Lost, sites));
             }
         }
 
-        return [.. found.Select(row => Read(rows, table, row.Key, sites, row.Lost))];
+        return key is null ? found : [.. found, Read(rows, table, key, sites, lost)];
     }
 
     /// <summary>Reads the versions of one row that are not lost, and the context of a write that replaces them.</summary>

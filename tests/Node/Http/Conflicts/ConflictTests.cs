@@ -1,5 +1,7 @@
 using System.Text;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Sites;
 using RaftCluster.StateMachine.Versions;
@@ -93,6 +95,44 @@ public sealed class ConflictTests
         var items = page.GetProperty("items").EnumerateArray();
         Assert.Equal(keys, string.Concat(items.Select(static item => item.GetProperty("key").GetString())));
         Assert.Null(page.GetProperty("next").GetString());
+    }
+
+    [Fact]
+    public async Task Page_of_open_conflicts_reads_no_more_rows_than_its_bytes_allow()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await ConflictAsync(node, isShared: true, "record");
+        var value = $$"""{"s":"{{new string('v', 800_000)}}"}""";
+        foreach (var key in "abcdef")
+        {
+            await node.SendAsync("PUT", $"/v1/tables/t/rows/{key}", value);
+            await MergeAsync(node, $"{key}", value.Replace('v', 'w'), time: 1);
+        }
+
+        using var rows = node.Store.Read();
+        var table = new Definitions().Find(rows, "t", rows.Position.Revision)!;
+        var read = SharedConflicts.Read(rows, table, "a"u8.ToArray(), most: 1000);
+
+        Assert.Equal([2, 2, 2, 0], read.Select(static row => row.Versions.Count));
+        var page = (await node.GetAsync("/v1/conflicts?table=t&start=a")).Json;
+        Assert.Equal((3, "d"), (page.GetProperty("items").GetArrayLength(), page.GetProperty("next").GetString()));
+    }
+
+    [Theory]
+    [InlineData("/v1/conflicts?table=t")]
+    [InlineData($"{Row}?conflicts=true")]
+    public async Task Versions_of_a_shared_table_wait_for_room(string target)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await ConflictAsync(node, isShared: true, "record");
+        var room = node.Services.LongReads.Waiting;
+        room.Take(room.Most / 2);
+        Assert.Equal("overloaded", (await node.GetAsync($"{target}&wait=1ms")).Code);
+
+        var waiting = node.GetAsync(target);
+        room.Return(room.Most / 2);
+
+        Assert.Equal(200, (await waiting).Status);
     }
 
     /// <summary>Has two writers, who don't know of each other, write the row: first <c>{"n":1}</c>, then <c>{"n":2}</c>.</summary>
