@@ -1,3 +1,5 @@
+using RaftCluster.StateMachine.Storage;
+
 namespace RaftCluster.Node.Connections;
 
 /// <summary>
@@ -46,6 +48,7 @@ internal sealed class AnswerRoom(long most)
     {
         if (Interlocked.Add(ref _taken, bytes) <= most - spared)
         {
+            MemoryReturn.WhenNearLimit(bytes);
             return true;
         }
 
@@ -56,6 +59,8 @@ internal sealed class AnswerRoom(long most)
     /// <summary>Takes bytes if an answer of a length may be written now, even if they exceed the room.</summary>
     public bool TryEnter(long length, long bytes)
     {
+        // The row was read already, also if it now gets no room.
+        MemoryReturn.WhenNearLimit(bytes);
         if (Has(length, Interlocked.Add(ref _taken, bytes) - bytes))
         {
             return true;
@@ -74,6 +79,8 @@ internal sealed class AnswerRoom(long most)
     /// </remarks>
     public void Take(HttpContext http, long bytes)
     {
+        MemoryReturn.WhenNearLimit(bytes);
+
         // One very long answer must not keep all others out.
         bytes = Math.Min(bytes, most / 4);
         Take(bytes);

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.IO.Pipelines;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Connections;
 
@@ -76,7 +77,11 @@ internal sealed class BodyRoom(long most, TimeSpan longestStall, BodyRoom? whole
         : this;
 
     /// <summary>Takes room for a whole message; false when there is not enough.</summary>
-    public bool TryTake(long bytes) => TryTake(bytes, isShort: bytes <= Short);
+    public bool TryTake(long bytes)
+    {
+        MemoryReturn.WhenNearLimit(bytes);
+        return TryTake(bytes, isShort: bytes <= Short);
+    }
 
     /// <summary>
     /// Takes the room that parsing a body needs, until its request ends. JSON of many short values takes many times its
@@ -131,6 +136,7 @@ internal sealed class BodyRoom(long most, TimeSpan longestStall, BodyRoom? whole
                 }
                 else if (read.IsCompleted)
                 {
+                    MemoryReturn.WhenNearLimit(length);
                     return (Receipt.Whole, read.Buffer);
                 }
                 else if (read.IsCanceled && stall is not null)

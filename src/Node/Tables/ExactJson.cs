@@ -11,8 +11,6 @@ internal static class ExactJson
     /// <summary>Up to this number all whole ones are exact in a double.</summary>
     private const long LongestExact = 1L << 53;
 
-    private const int Segment = 64 << 10;
-
     /// <summary>Writes a row's key as text in <c>key</c>, which programs expect, and beside it as base64 in <c>key64</c> when it is no UTF-8.</summary>
     public static void WriteKey(Utf8JsonWriter json, ReadOnlySpan<byte> key)
     {
@@ -27,25 +25,11 @@ internal static class ExactJson
         }
     }
 
-    /// <summary>
-    /// Writes a text as <c>value</c>. A long one goes in segments, since the writer rents six times the length of what
-    /// it escapes.
-    /// </summary>
+    /// <summary>Writes a text as <c>value</c>.</summary>
     public static void WriteText(Utf8JsonWriter json, ReadOnlySpan<byte> text)
     {
-        if (text.Length <= Segment)
-        {
-            json.WriteString("value"u8, text);
-            return;
-        }
-
         json.WritePropertyName("value"u8);
-        for (; text.Length > Segment; text = text[Segment..])
-        {
-            json.WriteStringValueSegment(text[..Segment], isFinalSegment: false);
-        }
-
-        json.WriteStringValueSegment(text, isFinalSegment: true);
+        JsonText.WriteText(json, text);
     }
 
     /// <summary>Writes a lease's id under a name; beside it as text when it is one that readers may round.</summary>

@@ -1,4 +1,6 @@
 using System.Buffers;
+using System.Runtime.InteropServices;
+using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 
@@ -7,12 +9,68 @@ namespace RaftCluster.Node.Tables;
 /// <summary>JSON as it is kept: without spaces, text as text, and every number with the digits it came with.</summary>
 internal static class JsonText
 {
+    private const int Segment = 64 << 10;
+
     /// <summary>How it is written.</summary>
     public static JsonWriterOptions Options { get; } =
         new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping, SkipValidation = true };
 
     /// <summary>A value by itself.</summary>
-    public static byte[] Of(JsonElement value) => Write(value.WriteTo);
+    public static byte[] Of(JsonElement value) => Write(json => WriteValue(json, value));
+
+    /// <summary>
+    /// Writes a text. A long one goes in segments: the writer rents six times the length of what it escapes, and the
+    /// pool keeps that for each thread.
+    /// </summary>
+    public static void WriteText(Utf8JsonWriter json, ReadOnlySpan<byte> text)
+    {
+        if (text.Length <= Segment)
+        {
+            json.WriteStringValue(text);
+            return;
+        }
+
+        for (; text.Length > Segment; text = text[Segment..])
+        {
+            json.WriteStringValueSegment(text[..Segment], isFinalSegment: false);
+        }
+
+        json.WriteStringValueSegment(text, isFinalSegment: true);
+    }
+
+    /// <summary>Writes a value, and its long texts by <see cref="WriteText"/>.</summary>
+    public static void WriteValue(Utf8JsonWriter json, JsonElement value)
+    {
+        switch (JsonMarshal.GetRawUtf8Value(value).Length > Segment ? value.ValueKind : JsonValueKind.Undefined)
+        {
+            case JsonValueKind.Object:
+                json.WriteStartObject();
+                foreach (var member in value.EnumerateObject())
+                {
+                    json.WritePropertyName(member.Name);
+                    WriteValue(json, member.Value);
+                }
+
+                json.WriteEndObject();
+                break;
+            case JsonValueKind.Array:
+                json.WriteStartArray();
+                foreach (var element in value.EnumerateArray())
+                {
+                    WriteValue(json, element);
+                }
+
+                json.WriteEndArray();
+                break;
+            case JsonValueKind.String:
+                var raw = JsonMarshal.GetRawUtf8Value(value)[1..^1];
+                WriteText(json, raw.Contains((byte)'\\') ? Encoding.UTF8.GetBytes(value.GetString()!) : raw);
+                break;
+            default:
+                value.WriteTo(json);
+                break;
+        }
+    }
 
     /// <summary>What <paramref name="write"/> writes.</summary>
     public static byte[] Write(Action<Utf8JsonWriter> write)

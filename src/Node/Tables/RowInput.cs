@@ -105,7 +105,7 @@ internal static class RowInput
                 }
                 else
                 {
-                    stated[at].WriteTo(json);
+                    JsonText.WriteValue(json, stated[at]);
                 }
             }
 

@@ -21,6 +21,7 @@ public static class MemoryReturn
     private static readonly Lock _collecting = new();
 
     private static long _heapLeft;
+    private static long _residentLeft;
     private static long _garbage;
     private static long _untrimmed;
     private static long _largeObjectsLeft;
@@ -44,6 +45,32 @@ public static class MemoryReturn
         else if (Interlocked.Add(ref _untrimmed, length + allocated) > BytesOfTrim)
         {
             Trim();
+        }
+
+        WhenNearLimit(length + allocated);
+    }
+
+    /// <summary>
+    /// Collects if the process is near the limit of its container. Only the system knows the sum of the heap, its free
+    /// regions and RocksDB's memory.
+    /// </summary>
+    /// <param name="length">The length of a body, answer or entry. Short ones cost nothing.</param>
+    public static void WhenNearLimit(long length)
+    {
+        if (length <= LongEntry || !NativeHeap.IsShort)
+        {
+            return;
+        }
+
+        lock (_collecting)
+        {
+            var resident = NativeHeap.ReadResident();
+            _residentLeft = Math.Min(_residentLeft, resident);
+            if (resident > MostResident(_residentLeft, 8 * _muchGarbage))
+            {
+                Collect();
+                _residentLeft = NativeHeap.ReadResident();
+            }
         }
     }
 
@@ -69,6 +96,8 @@ public static class MemoryReturn
                 _heapLeft = GC.GetTotalMemory(forceFullCollection: false);
             }
         }
+
+        WhenNearLimit(length);
     }
 
     /// <summary>
@@ -79,6 +108,11 @@ public static class MemoryReturn
     /// <param name="limit">The heap's limit.</param>
     internal static long MostHeap(long left, long limit) =>
         Math.Clamp(limit / 2, left + (limit / 12), left + (limit / 4));
+
+    /// <summary>How much the process may hold until the next collection: about 60 % of a container.</summary>
+    /// <param name="left">What the last collection has left.</param>
+    /// <param name="limit">The heap's limit.</param>
+    internal static long MostResident(long left, long limit) => Math.Max(limit / 5 * 4, left + (limit / 12));
 
     private static void Collect()
     {

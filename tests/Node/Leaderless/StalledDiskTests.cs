@@ -1,6 +1,5 @@
 using System.Text;
 using RaftCluster.Node.Leaderless;
-using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Tests.Node.Leaderless;
 
@@ -50,11 +49,4 @@ public sealed class StalledDiskTests
         Assert.Null(await node.ValueAsync("late", new RowOptions(R: RowOptions.All)));
         Assert.Equal(value, await node.ValueAsync("0", new RowOptions(R: 1)));
     }
-
-    [Theory]
-    [InlineData(40, 136)]
-    [InlineData(140, 192)]
-    [InlineData(220, 252)]
-    public void Fuller_heap_gets_less_room_for_garbage(long left, long most) =>
-        Assert.Equal(most, MemoryReturn.MostHeap(left, limit: 384));
 }

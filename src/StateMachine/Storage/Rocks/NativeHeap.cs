@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Runtime.InteropServices;
 
 namespace RaftCluster.StateMachine.Storage.Rocks;
@@ -24,6 +25,23 @@ internal static partial class NativeHeap
     /// blocks of the cache have once taken there.
     /// </summary>
     public static void Trim() => WhereShort(static () => TrimArenas(0));
+
+    /// <summary>The bytes of the process that the system can't drop; 0 where it does not tell.</summary>
+    public static long ReadResident()
+    {
+        try
+        {
+            // In pages: all, resident, and those of them that files back.
+            var pages = OperatingSystem.IsLinux() ? File.ReadAllText("/proc/self/statm").Split(' ') : [];
+            return pages is [_, var all, var files, ..] ? (Pages(all) - Pages(files)) * Environment.SystemPageSize : 0;
+        }
+        catch (Exception unread) when (unread is IOException or UnauthorizedAccessException)
+        {
+            return 0;
+        }
+
+        static long Pages(string text) => long.Parse(text, CultureInfo.InvariantCulture);
+    }
 
     private static void WhereShort(Func<int> call)
     {
