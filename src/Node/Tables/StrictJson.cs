@@ -22,13 +22,22 @@ internal static class StrictJson
     /// <summary>The largest exponent, and with a minus the smallest.</summary>
     public const int LargestExponent = 400;
 
+    /// <summary>
+    /// The most values, names and brackets. A parsed document takes 12 bytes for each, in a buffer that doubles, and
+    /// the pool keeps every size of that buffer for each thread.
+    /// </summary>
+    private static readonly long _mostTokens = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 48 / 12;
+
     /// <summary>What the JSON of a request may be: no comments, no comma too many.</summary>
     public static JsonDocumentOptions Options { get; } = new() { MaxDepth = MaximumDepth + 8 };
 
     /// <summary>Looks for the first fault.</summary>
     /// <param name="json">The text.</param>
     /// <returns>Null when there is none.</returns>
-    public static Fault? Check(ReadOnlySpan<byte> json)
+    public static Fault? Check(ReadOnlySpan<byte> json) => Check(json, _mostTokens);
+
+    /// <summary>Looks for the first fault, with a limit of values, names and brackets.</summary>
+    public static Fault? Check(ReadOnlySpan<byte> json, long mostTokens)
     {
         if (!Utf8.IsValid(json))
         {
@@ -39,8 +48,17 @@ internal static class StrictJson
         var reader = new Utf8JsonReader(json, new JsonReaderOptions { MaxDepth = MaximumDepth + 8 });
         try
         {
-            while (reader.Read())
+            for (var tokens = 1L; reader.Read(); tokens++)
             {
+                if (tokens > mostTokens)
+                {
+                    return new Fault(
+                        "",
+                        $"has more than {mostTokens} values, names and brackets, which is the most with this node's "
+                        + "memory: send it in parts, or give the nodes more memory",
+                        FaultKind.TooLong);
+                }
+
                 if (walk.See(ref reader) is { } fault)
                 {
                     return fault;

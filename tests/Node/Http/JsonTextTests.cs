@@ -3,9 +3,15 @@ using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Tests.Node.Http;
 
-/// <summary>Long values are kept as the same bytes as short ones, although they are written in segments.</summary>
+/// <summary>JSON that is long, or has many values.</summary>
 public sealed class JsonTextTests
 {
+    [Theory]
+    [InlineData(9, null)]
+    [InlineData(8, FaultKind.TooLong)]
+    public void Values_names_and_brackets_have_a_limit(int most, object? kind) =>
+        Assert.Equal(kind, StrictJson.Check("""{"a":[{},1,",,,,[["]}"""u8, most)?.Kind);
+
     [Theory]
     [InlineData("v")]
     [InlineData("é😀<\u007f")]
