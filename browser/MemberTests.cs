@@ -32,7 +32,9 @@ public sealed class MemberTests
         await stage.ShowAsync(stage.Follower, "members");
         await DoAsync(stage, $"Drain: {stage.Leader.Id}", "Drain it");
         await Assertions.Expect(stage.Page.Locator(".notice.good")).ToContainTextAsync($"{stage.Leader.Id} is drained.");
-        await Assertions.Expect(stage.Page.Locator(".alarm")).ToContainTextAsync($"raftctl node undrain {stage.Leader.Id}");
+        // During the hand-over, the page may also say that nobody leads.
+        var alarm = stage.Page.Locator(".alarm").Filter(new() { HasText = $"raftctl node undrain {stage.Leader.Id}" });
+        await Assertions.Expect(alarm).ToBeVisibleAsync();
         await Assertions.Expect(stage.Page.Locator("tr.leader th")).Not.ToHaveTextAsync(stage.Leader.Id);
         await DoAsync(stage, $"End draining: {stage.Leader.Id}", "End draining");
         await Assertions.Expect(stage.Page.Locator(".alarm")).ToHaveCountAsync(0);
