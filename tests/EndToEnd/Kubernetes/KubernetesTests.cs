@@ -136,6 +136,9 @@ public sealed partial class KubernetesTests
 
     private static async Task RestoreAsync(ControlPlane kube, ExternalStore store, string backup)
     {
+        // The API server panics if a restore takes away the key that its first compaction wrote.
+        await kube.UntilAsync("the API server has compacted", async () =>
+            (await RaftctlRun.OfAsync(store.Nodes, ["get", "compact_rev_key", .. store.Login])).ExitCode == 0);
         await ApplyMapAsync(kube, "saved", "restore");
         _ = (await RaftctlRun.OfAsync(store.Nodes, ["backup", "save", backup, .. store.Login])).Succeeds();
         await ApplyMapAsync(kube, "lost", "restore");
