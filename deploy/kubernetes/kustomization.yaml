@@ -16,4 +16,4 @@ resources:
 images:
   - name: raftcluster-node
     newName: registry.example/raftcluster-node
-    newTag: 0.3.0
+    newTag: 0.4.0

@@ -17,7 +17,7 @@ public sealed class UpgradeFinishTests
 
         Assert.Equal(EntryCodec.Format, StatusReport.NewestStateVersion);
         Assert.Contains(
-            "state version 5: the newest formats", await RunAsync(node, 0, "status"), StringComparison.Ordinal);
+            "state version 6: the newest formats", await RunAsync(node, 0, "status"), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -26,7 +26,7 @@ public sealed class UpgradeFinishTests
         await using var cluster = await TestCluster.StartAsync(1, "--state-version", "3");
         var node = cluster.Nodes[0];
         _ = await node.Client.PutAsync("a", "1");
-        Assert.Contains("3 of 5: held back by n1", await RunAsync(node, 0, "status"), StringComparison.Ordinal);
+        Assert.Contains("3 of 6: held back by n1", await RunAsync(node, 0, "status"), StringComparison.Ordinal);
         var refusal = await RunAsync(node, ExitCodes.Refused, "upgrade", "finish");
         Assert.Contains("n1 applies up to 3", refusal, StringComparison.Ordinal);
 
@@ -34,11 +34,11 @@ public sealed class UpgradeFinishTests
         node.StartWith();
         await cluster.ReadyAsync();
         _ = await node.Client.PutAsync("a", "2");
-        Assert.Contains("3 of 5: a rollback is possible", await RunAsync(node, 0, "status"), StringComparison.Ordinal);
+        Assert.Contains("3 of 6: a rollback is possible", await RunAsync(node, 0, "status"), StringComparison.Ordinal);
 
-        Assert.Contains("state version 5", await RunAsync(node, 0, "upgrade", "finish"), StringComparison.Ordinal);
+        Assert.Contains("state version 6", await RunAsync(node, 0, "upgrade", "finish"), StringComparison.Ordinal);
         using var again = JsonDocument.Parse(await RunAsync(node, 0, "upgrade", "finish", "--json"));
-        Assert.Equal(5, again.RootElement.GetProperty("stateVersion").GetInt32());
+        Assert.Equal(6, again.RootElement.GetProperty("stateVersion").GetInt32());
     }
 
     private static async Task<string> RunAsync(NodeProcess node, int code, params string[] arguments)

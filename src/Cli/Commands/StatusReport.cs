@@ -54,7 +54,7 @@ internal sealed record NodeView(string? Id, Uri Url, ClusterStatus? Status, stri
 internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Leader, long Commit, bool ReplicasDiffer)
 {
     /// <summary>That of the nodes of this release.</summary>
-    internal const int NewestStateVersion = 5;
+    internal const int NewestStateVersion = 6;
 
     internal static StatusReport Of(ImmutableArray<NodeView> views)
     {
