@@ -46,6 +46,9 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
     /// </summary>
     public const int Undecided = 1;
 
+    /// <summary>The oldest state version whose nodes can read an <see cref="Origin"/>.</summary>
+    public const int FirstWithOrigin = 6;
+
     /// <summary>The most members that a cluster may have.</summary>
     public const int MaximumMembers = 64;
 
@@ -63,6 +66,12 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
     /// lowered. 0 while the cluster is as it began: then it is what every node can apply.
     /// </summary>
     public int StateVersion { get; }
+
+    /// <summary>
+    /// A random number that a new cluster draws with its first state version. It never changes after that. It is 0 in
+    /// a cluster that an older version began, and after a restore or a recovery, which draw a new cluster id instead.
+    /// </summary>
+    public ulong Origin { get; init; }
 
     /// <summary>Those with a vote.</summary>
     public IEnumerable<ConfiguredMember> Voters => Members.Where(member => member.IsVoter);
@@ -93,17 +102,22 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
 
     /// <summary>This configuration with one more member, or another one in the place of the one with its name.</summary>
     public ClusterConfiguration With(ConfiguredMember member) =>
-        new(Members.Where(other => other.Id != member.Id).Append(member), StateVersion);
+        new(Members.Where(other => other.Id != member.Id).Append(member), StateVersion) { Origin = Origin };
 
     /// <summary>This configuration without a member.</summary>
-    public ClusterConfiguration Without(string id) => new(Members.Where(member => member.Id != id), StateVersion);
+    public ClusterConfiguration Without(string id) =>
+        new(Members.Where(member => member.Id != id), StateVersion) { Origin = Origin };
 
     /// <summary>This configuration with another state version.</summary>
-    public ClusterConfiguration Under(int stateVersion) => new(Members, stateVersion);
+    public ClusterConfiguration Under(int stateVersion) => new(Members, stateVersion) { Origin = Origin };
+
+    /// <summary>The <see cref="IClusterStatus.HistoryId"/> of a cluster with this configuration.</summary>
+    public ulong HistoryIdIn(ulong clusterId) => clusterId ^ Origin;
 
     /// <inheritdoc/>
     public bool Equals(ClusterConfiguration? other) =>
-        other is not null && StateVersion == other.StateVersion && Members.SequenceEqual(other.Members);
+        other is not null && StateVersion == other.StateVersion && Origin == other.Origin
+        && Members.SequenceEqual(other.Members);
 
     /// <inheritdoc/>
     public override bool Equals(object? obj) => Equals(obj as ClusterConfiguration);

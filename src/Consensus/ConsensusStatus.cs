@@ -96,6 +96,9 @@ public sealed record ConsensusStatus(
     /// <summary>Whether that entry is committed.</summary>
     public bool IsConfigurationCommitted { get; init; } = true;
 
+    /// <summary>The <see cref="ClusterConfiguration.Origin"/> in that entry.</summary>
+    public ulong Origin { get; init; }
+
     /// <summary>The first index of its log: what is before it is in its rows alone.</summary>
     public long FirstIndex { get; init; } = 1;
 

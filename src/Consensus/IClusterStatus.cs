@@ -19,6 +19,16 @@ public interface IClusterStatus
     /// <summary>The state version of <see cref="Status"/> alone, which is cheap enough for each write.</summary>
     int StateVersion { get; }
 
+    /// <summary>
+    /// Tells this history from every other one: from that before a restore or a recovery, and from that of a cluster
+    /// which began anew with the same members. It is the same on all members, and an upgrade does not change it.
+    /// </summary>
+    /// <remarks>
+    /// It comes with the log, so do not keep it from the node's start. It is final once this node has applied
+    /// anything that needs state version 3 or later.
+    /// </remarks>
+    ulong HistoryId { get; }
+
     /// <summary>What it has to say of itself to who measures, now. Made anew for each call; it may read from the log.</summary>
     ConsensusFigures Figures => ConsensusFigures.None;
 

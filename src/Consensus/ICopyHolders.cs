@@ -8,6 +8,9 @@ internal interface ICopyHolders
     /// <summary>The holders by the newest committed configuration. Asked for by each request.</summary>
     CopyHolders Holders { get; }
 
+    /// <inheritdoc cref="IClusterStatus.HistoryId"/>
+    ulong HistoryId { get; }
+
     /// <summary>
     /// Up to which revision this node may have lost what it had acknowledged: until it has caught up after a start with an empty or damaged
     /// folder, nobody knows. 0 for nothing.

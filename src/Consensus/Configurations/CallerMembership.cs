@@ -8,6 +8,9 @@ internal sealed class CallerMembership(ConfigurationStore configurations, IRaftL
     /// <summary>The index of the newest configuration this node knows: what it tells those it calls.</summary>
     public long Newest => configurations.Newest(log).Index;
 
+    /// <summary>The newest configuration, committed or not.</summary>
+    public ClusterConfiguration Current => configurations.Newest(log).Configuration;
+
     /// <summary>The newest configuration that is certainly committed.</summary>
     public ConfigurationAt Committed => configurations.NewestUpTo(log, progress.Committed);
 

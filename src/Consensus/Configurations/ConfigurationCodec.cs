@@ -7,7 +7,10 @@ namespace RaftCluster.Node.Consensus.Configurations;
 /// <summary>A configuration in bytes: in a log entry, with a snapshot, and on disk. docs/formats/configuration.md describes it.</summary>
 internal static class ConfigurationCodec
 {
-    private const byte Format = 3;
+    private const byte Format = 4;
+
+    /// <summary>It has no origin, and a member with a DNS name.</summary>
+    private const byte FormatOfNames = 3;
 
     /// <summary>Its members are at IP addresses, all of them. What needs no more is still written so, for older nodes.</summary>
     private const byte FormatOfIpAddresses = 2;
@@ -17,8 +20,15 @@ internal static class ConfigurationCodec
 
     public static byte[] Encode(ClusterConfiguration configuration)
     {
-        var bytes = new List<byte> { configuration.HasNames ? Format : FormatOfIpAddresses };
+        var bytes = new List<byte> { FormatOf(configuration) };
         Add(bytes, configuration.StateVersion);
+        if (configuration.Origin != 0)
+        {
+            Span<byte> origin = stackalloc byte[sizeof(ulong)];
+            BinaryPrimitives.WriteUInt64LittleEndian(origin, configuration.Origin);
+            bytes.AddRange(origin);
+        }
+
         Add(bytes, configuration.Members.Length);
         foreach (var member in configuration.Members)
         {
@@ -39,12 +49,13 @@ internal static class ConfigurationCodec
     public static ClusterConfiguration Decode(ReadOnlySpan<byte> bytes)
     {
         var reader = new FrameReader(bytes);
-        if (reader.Byte() is var format && format is not (Format or FormatOfIpAddresses or FormatOfMembersAlone))
+        if (reader.Byte() is var format && format is < FormatOfMembersAlone or > Format)
         {
             throw new InvalidDataException($"a configuration of format {format}; this version reads {FormatOfMembersAlone} to {Format}");
         }
 
         var stateVersion = format == FormatOfMembersAlone ? 0 : reader.UInt16();
+        var origin = format == Format ? unchecked((ulong)reader.Int64()) : 0;
         var members = new List<ConfiguredMember>();
         for (var left = reader.UInt16(); left > 0; left--)
         {
@@ -57,8 +68,16 @@ internal static class ConfigurationCodec
             throw new InvalidDataException($"a configuration of {members.Count} members with {reader.Remaining} bytes behind it");
         }
 
-        return new ClusterConfiguration(members, stateVersion);
+        return new ClusterConfiguration(members, stateVersion) { Origin = origin };
     }
+
+    /// <summary>The oldest format that holds the configuration, so that older nodes read all that they can.</summary>
+    private static byte FormatOf(ClusterConfiguration configuration) => configuration switch
+    {
+        { Origin: not 0 } => Format,
+        { HasNames: true } => FormatOfNames,
+        _ => FormatOfIpAddresses,
+    };
 
     private static ConfiguredMember ReadMember(ref FrameReader reader)
     {

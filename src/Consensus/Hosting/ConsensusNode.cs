@@ -41,6 +41,9 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
     public int StateVersion => _parts.Report.StateVersion;
 
     /// <inheritdoc/>
+    public ulong HistoryId => _parts.Copies.HistoryId;
+
+    /// <inheritdoc/>
     public ConsensusFigures Figures => _parts.Report.Figures;
 
     /// <inheritdoc/>

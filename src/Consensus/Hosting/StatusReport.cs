@@ -51,6 +51,7 @@ internal sealed class StatusReport(
                 Configuration = configuration.Index,
                 ConfigurationTerm = configuration.Term,
                 IsConfigurationCommitted = configuration.Index <= progress.Committed,
+                Origin = configuration.Configuration.Origin,
                 FirstIndex = log.FirstIndex,
                 FirstWriteTime = firstWrite.Time,
                 RebuildReason = rebuild.Reason,

@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using DotNext.Net.Cluster.Consensus.Raft;
 using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Log;
@@ -62,6 +63,7 @@ internal sealed partial class MembershipChanges(
             {
                 KnowsNames = id => id == self || peers.Find(id)?.Link?.KnowsNames == true,
                 StateVersionOf = id => id == self ? stateVersion : peers.Find(id)?.Link?.StateVersion ?? 0,
+                DrawOrigin = static () => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))),
             };
         }
     }

@@ -24,6 +24,9 @@ internal sealed record MembershipView(
     /// <summary>The newest entries that a member can apply, as it said; 0 while it has said nothing.</summary>
     public Func<string, int> StateVersionOf { get; init; } = static _ => 0;
 
+    /// <summary>Draws the <see cref="ClusterConfiguration.Origin"/> of a new cluster.</summary>
+    public Func<ulong> DrawOrigin { get; init; } = static () => 0;
+
     /// <summary>The newest entries that all members can apply; 0 while not all have said anything.</summary>
     public int CommonStateVersion => Current.Members.Min(member => StateVersionOf(member.Id));
 }
@@ -102,7 +105,9 @@ internal sealed class MembershipRules(TimeSpan silence, long reach)
     private static MembershipDecision DecideRaise(MembershipView view, int version)
     {
         // A new cluster takes all that its members can apply.
-        if (version == ClusterConfiguration.Undecided || view.Current.StateVersion == ClusterConfiguration.Undecided)
+        var isNew = (version == ClusterConfiguration.Undecided && view.Current.StateVersion == 0)
+            || view.Current.StateVersion == ClusterConfiguration.Undecided;
+        if (isNew)
         {
             version = Math.Max(version, view.CommonStateVersion);
         }
@@ -114,7 +119,12 @@ internal sealed class MembershipRules(TimeSpan silence, long reach)
 
         if (version <= Math.Max(view.CommonStateVersion, ClusterConfiguration.Undecided))
         {
-            return new MembershipDecision.Propose(view.Current.Under(version));
+            // An upgraded cluster gets no origin: ids that it has given out must keep their meaning.
+            var origin = isNew && version >= ClusterConfiguration.FirstWithOrigin
+                ? view.DrawOrigin()
+                : view.Current.Origin;
+            return new MembershipDecision.Propose(
+                new ClusterConfiguration(view.Current.Members, version) { Origin = origin });
         }
 
         var behind = view.Current.Members.Select(member => (member.Id, Version: view.StateVersionOf(member.Id)))

@@ -37,6 +37,9 @@ internal sealed class VoterCopies(
     }
 
     /// <inheritdoc/>
+    public ulong HistoryId => callers.Current.HistoryIdIn(options.ClusterId);
+
+    /// <inheritdoc/>
     public ICopyDuties? CopyDuties
     {
         set => Volatile.Write(ref _copyDuties, membership.Copies = value);

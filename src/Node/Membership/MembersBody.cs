@@ -16,16 +16,25 @@ internal sealed record MembersBody(
     [Described("Whether that entry is committed.")] bool Committed,
     [Described("All members, by id.")] IReadOnlyList<MemberBody> Members,
     [Described("Up to which version entries may be proposed: part of the same entry, and never lowered.")]
-    int StateVersion = 0)
+    int StateVersion = 0,
+    [Described("Differs after a restore, a recovery, and a new start with the same members.", HexDigits = 16)]
+    string? HistoryId = null)
 {
     /// <summary>The configuration it shows.</summary>
     /// <exception cref="InvalidDataException">It shows none.</exception>
-    public ConfigurationAt ToConfiguration() =>
-        new(Index, Term, new ClusterConfiguration(Members.Select(member => member.ToMember()), StateVersion));
+    public ConfigurationAt ToConfiguration()
+    {
+        // An older node names no history: its cluster has no origin.
+        var origin = (Parse(HistoryId) ^ Id) ?? 0;
+        var members = Members.Select(member => member.ToMember());
+        return new ConfigurationAt(Index, Term, new ClusterConfiguration(members, StateVersion) { Origin = origin });
+    }
 
     [Described("clusterId as an unsigned number of 64 bits, which JavaScript rounds.")]
-    public ulong? Id =>
-        ulong.TryParse(ClusterId, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id) ? id : null;
+    public ulong? Id => Parse(ClusterId);
+
+    private static ulong? Parse(string? hex) =>
+        ulong.TryParse(hex, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id) ? id : null;
 }
 
 /// <summary>A member as <c>/v1/members</c> shows it.</summary>

@@ -7,6 +7,8 @@ internal sealed class OnlyHolder(string node) : ICopyHolders
 {
     public CopyHolders Holders { get; } = new(0, [node], 0);
 
+    public ulong HistoryId { get; set; }
+
     public long LostUpTo => 0;
 
     public ICopyDuties? CopyDuties

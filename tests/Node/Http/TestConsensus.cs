@@ -21,6 +21,9 @@ internal sealed partial class TestConsensus(Member self, ImmutableArray<Member> 
     /// <summary>The followers of this node when it leads, and its leader when it does not.</summary>
     public List<TestConsensus> Peers { get; } = [];
 
+    /// <inheritdoc/>
+    public ulong HistoryId { get; set; }
+
     /// <summary>Whether the others are out of reach.</summary>
     public bool IsCutOff { get; set; }
 

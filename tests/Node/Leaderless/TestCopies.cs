@@ -121,6 +121,8 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
 
     public int Epoch { get; set; } = 1;
 
+    public ulong HistoryId { get; set; }
+
     public long FreeBytes { get; set; } = long.MaxValue;
 
     public DiskBudget Budget { get; } = new();

@@ -42,7 +42,8 @@ internal static class ClusterRequests
             status.ConfigurationTerm,
             status.IsConfigurationCommitted,
             [.. status.Members.Select(member => Place(MemberBody.Of(member, status.LastIndex)))],
-            status.StateVersion);
+            status.StateVersion,
+            (node.History.ClusterId ^ status.Origin).ToString("x16", CultureInfo.InvariantCulture));
 
         MemberBody Place(MemberBody member) => node.Leaderless?.Placement.Settings.Of(member.Id) is { } place
             ? member with { Zone = place.Zone, Weight = place.Weight }

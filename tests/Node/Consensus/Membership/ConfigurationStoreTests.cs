@@ -57,7 +57,7 @@ public sealed class ConfigurationStoreTests
         }
 
         Assert.Throws<InvalidDataException>(() => ConfigurationCodec.Decode([.. bytes, 0]));
-        bytes[0] = 4;
+        bytes[0] = 5;
         Assert.Throws<InvalidDataException>(() => ConfigurationCodec.Decode(bytes));
     }
 
