@@ -1,5 +1,6 @@
 using RaftCluster.Node.Auditing;
 using RaftCluster.Node.Backups;
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Changes;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
@@ -32,6 +33,9 @@ internal class NodeServices
     public required IConsensus Consensus { get; init; }
 
     public required IStateMachine Store { get; init; }
+
+    /// <summary>The pools of memory and open files.</summary>
+    public required NodeBudgets Budgets { get; init; }
 
     public required Freshness Freshness { get; init; }
 

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Routing;
 using RaftCluster.Node.Tables;
@@ -19,6 +20,9 @@ internal abstract class RequestContext
 
     /// <summary>Who asks; null when nobody needs a token, or not for this.</summary>
     public Caller? Caller { get; set; }
+
+    /// <summary>Whose share of a budget its reservations count against; null where nobody needs a token.</summary>
+    public string? BudgetOwner => Caller?.Name ?? (Node.Authenticator is null ? null : MemoryBudget.Anonymous);
 
     /// <summary>A lease that the caller was found to be allowed; 0 for none. Finding that out may read all of the lease's rows.</summary>
     public long AllowedLease { get; set; }

@@ -1,3 +1,6 @@
+using RaftCluster.Node.Budgets;
+using RaftCluster.StateMachine.Storage;
+
 namespace RaftCluster.Node.Connections;
 
 /// <summary>The places for connections at both ports of a node.</summary>
@@ -11,12 +14,16 @@ internal sealed class NodeConnections
     {
         var log = logging.CreateLogger("RaftCluster.Node.Connections");
         Limits = limits;
+        Budgets = new NodeBudgets(MemoryPlan.OfProcess, limits.Files, limits.Http);
         Http = new ConnectionPlaces("http", limits.Http, time, log);
         Peers = new ConnectionPlaces("peer", limits.Peers, time, log);
     }
 
     /// <summary>How many there are.</summary>
     public ConnectionLimits Limits { get; }
+
+    /// <summary>The node's budgets, whose files follow from these limits.</summary>
+    public NodeBudgets Budgets { get; }
 
     /// <summary>For clients.</summary>
     public ConnectionPlaces Http { get; }

@@ -61,6 +61,8 @@ internal sealed partial class NodeHost
         NodeConnections? connections = null,
         LeaderlessNode? leaderless = null)
     {
+        connections ??= new NodeConnections(ConnectionLimits.OfProcess(options.MaxConnections), logging, time);
+        var budgets = connections.Budgets;
         var freshness = new Freshness(time);
         var gate = new ReadGate(consensus, store, freshness);
         var forwarder = new Forwarder(
@@ -96,6 +98,7 @@ internal sealed partial class NodeHost
             History = history,
             Consensus = consensus,
             Store = store,
+            Budgets = budgets,
             Freshness = freshness,
             LongReads = reads,
             Gate = gate,
@@ -123,7 +126,6 @@ internal sealed partial class NodeHost
             Time = time,
             Log = logging.CreateLogger("RaftCluster.Node.Http"),
         };
-        connections ??= new NodeConnections(ConnectionLimits.OfProcess(options.MaxConnections), logging, time);
         api.Rooms = new Rooms(feeds, new RoomHost(api));
         Measure(api, connections);
 

@@ -1,0 +1,117 @@
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Budgets;
+
+/// <summary>The table of a node's pools of memory and open files. Whatever a client can multiply is in one.</summary>
+internal sealed class NodeBudgets
+{
+    private const long MiB = 1 << 20;
+
+    /// <summary>The guarantees of memory are stated in so many parts of the root. About half are promised.</summary>
+    private const int Parts = 128;
+
+    /// <summary>Makes the budgets of a node with this process's memory and plenty of files.</summary>
+    public NodeBudgets()
+        : this(MemoryPlan.OfProcess, files: 65_536, clientConnections: 32_768)
+    {
+    }
+
+    /// <summary>Makes the budgets of a node.</summary>
+    /// <param name="plan">How its heap is divided.</param>
+    /// <param name="files">How many files it may have open.</param>
+    /// <param name="clientConnections">How many of them are for the connections of clients.</param>
+    public NodeBudgets(MemoryPlan plan, long files, long clientConnections)
+    {
+        var heap = plan.Heap;
+        var eighth = Math.Clamp(heap / 8, 16 * MiB, 256 * MiB);
+        Plan = plan;
+        Memory = new MemoryBudget("memory", plan.Requests);
+        Connections = Pool("connections", parts: 4, heap / 8);
+        Streams = Pool("streams", parts: 8, heap / 6);
+        Watches = Pool("watches", parts: 3, heap / 8);
+        Bodies = Pool("bodies", parts: 14, eighth);
+        Responses = Pool("responses", parts: 10, Math.Clamp(heap / 6, 24 * MiB, 768 * MiB));
+        WaitingRows = Pool("waiting-rows", parts: 3, eighth);
+        FeedEvents = Pool("feed-events", parts: 4, eighth);
+        LeaderlessRecords = Pool("leaderless-records", parts: 4, Math.Min(heap / 8, 512 * MiB));
+        ReplicaQueues = Pool("replica-queues", parts: 3, heap / 8);
+        SiteTransfers = Pool("site-transfers", parts: 1, heap / 12);
+        SubscriptionWindows = Pool("subscription-windows", parts: 3, heap / 8);
+        SubscriptionEvents = Pool("subscription-events", parts: 3, eighth);
+        DocumentRooms = Pool("document-rooms", parts: 3, heap / 4);
+        EditorMessages = Pool("editor-messages", parts: 3, heap / 8);
+
+        // The other files are for the connections of peers, the log and the store.
+        var outgoing = Math.Max(4, files / 8);
+        Files = new MemoryBudget("files", clientConnections + outgoing, BudgetUnit.Files);
+        ClientSockets = Files.AddPool("client-sockets", clientConnections, clientConnections);
+        WebhookSockets = Files.AddPool("webhook-sockets", outgoing / 4, outgoing);
+        ForwardingSockets = Files.AddPool("forwarding-sockets", outgoing / 4, outgoing);
+    }
+
+    /// <summary>How the heap is divided.</summary>
+    public MemoryPlan Plan { get; }
+
+    /// <summary>The root of all pools of memory.</summary>
+    public MemoryBudget Memory { get; }
+
+    /// <summary>What the server holds for each connection of a client.</summary>
+    public MemoryBudget Connections { get; }
+
+    /// <summary>Requests that stay open: streams, feeds, long polls, WebSockets, waiters.</summary>
+    public MemoryBudget Streams { get; }
+
+    /// <summary>The watches of etcd's clients.</summary>
+    public MemoryBudget Watches { get; }
+
+    /// <summary>The bodies of open requests.</summary>
+    public MemoryBudget Bodies { get; }
+
+    /// <summary>Responses that clients have not read yet.</summary>
+    public MemoryBudget Responses { get; }
+
+    /// <summary>Rows that waiting reads and transactions hold.</summary>
+    public MemoryBudget WaitingRows { get; }
+
+    /// <summary>Events of the change feed that readers have not taken yet.</summary>
+    public MemoryBudget FeedEvents { get; }
+
+    /// <summary>Long rows without a leader that requests work on.</summary>
+    public MemoryBudget LeaderlessRecords { get; }
+
+    /// <summary>Requests that wait to be sent to other replicas of rows without a leader.</summary>
+    public MemoryBudget ReplicaQueues { get; }
+
+    /// <summary>Rows that are gathered while tables are copied from another site.</summary>
+    public MemoryBudget SiteTransfers { get; }
+
+    /// <summary>The windows of unfinished events of all subscriptions.</summary>
+    public MemoryBudget SubscriptionWindows { get; }
+
+    /// <summary>Events of subscriptions on their way to workers and receivers.</summary>
+    public MemoryBudget SubscriptionEvents { get; }
+
+    /// <summary>The documents that are open.</summary>
+    public MemoryBudget DocumentRooms { get; }
+
+    /// <summary>Messages that editors have not read yet.</summary>
+    public MemoryBudget EditorMessages { get; }
+
+    /// <summary>The root of all pools of open files.</summary>
+    public MemoryBudget Files { get; }
+
+    /// <summary>The connections of clients.</summary>
+    public MemoryBudget ClientSockets { get; }
+
+    /// <summary>Connections to the receivers of webhooks.</summary>
+    public MemoryBudget WebhookSockets { get; }
+
+    /// <summary>Connections that each carry one client's request to another node.</summary>
+    public MemoryBudget ForwardingSockets { get; }
+
+    /// <summary>Both roots, each followed by its pools.</summary>
+    public IEnumerable<MemoryBudget> All => [Memory, .. Memory.Pools, Files, .. Files.Pools];
+
+    private MemoryBudget Pool(string name, int parts, long maximum) =>
+        Memory.AddPool(name, Memory.Maximum / Parts * parts, maximum);
+}

@@ -1,0 +1,54 @@
+namespace RaftCluster.StateMachine.Storage;
+
+/// <summary>
+/// Divides the heap's size among RocksDB, the program, consensus and requests. In a container the heap is three
+/// quarters of the limit; the last quarter is for code, stacks, sockets and RocksDB's write buffers.
+/// </summary>
+/// <param name="Heap">The heap's size in bytes.</param>
+public sealed record MemoryPlan(long Heap)
+{
+    private const long MiB = 1 << 20;
+
+    /// <summary>The plan of this process. No other code reads the heap's size.</summary>
+    public static MemoryPlan OfProcess { get; } = new(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes);
+
+    /// <summary>RocksDB's cache of rows.</summary>
+    public long RowCache => Math.Min(Heap / 8, 256 * MiB);
+
+    /// <summary>RocksDB's cache of rows without a leader.</summary>
+    public long ReplicaCache => Math.Min(Heap / 16, 64 * MiB);
+
+    /// <summary>The indexes and bounds of RocksDB's files.</summary>
+    public long FileIndexes => Heap / 32;
+
+    /// <summary>The definitions of all tables, as they are stored.</summary>
+    public long Definitions => Heap / 32;
+
+    /// <summary>The program's own objects, and garbage.</summary>
+    public long Program => Heap / 12;
+
+    /// <summary>Proposing, replicating and applying entries. No request can reserve any of it.</summary>
+    public long Consensus => Math.Min(Heap / 4, 1024 * MiB);
+
+    /// <summary>
+    /// What is left for all that clients can multiply. It is at most half of the heap, because the garbage collector
+    /// needs free space in proportion to the live objects.
+    /// </summary>
+    public long Requests =>
+        Math.Min(Heap / 2, Heap - RowCache - ReplicaCache - FileIndexes - Definitions - Program - Consensus);
+
+    /// <summary>The most values, names and brackets of one JSON body. A parsed one takes 12 bytes.</summary>
+    public long JsonTokens => Heap / 48 / 12;
+
+    /// <summary>The most bytes of the rows that one transaction puts.</summary>
+    public long TransactionRows => Math.Clamp(Heap / 48, 8 * MiB, 64 * MiB);
+
+    /// <summary>The most elements and members of a merged row.</summary>
+    public long MergedItems => Heap >> 14;
+
+    /// <summary>The most bytes of marks that a sweep of tombstones holds.</summary>
+    public long SweepMarks => Math.Min(Heap / 512, 8 * MiB);
+
+    /// <summary>How far a connection reads ahead of its request.</summary>
+    public long ReadAhead => Math.Clamp(Heap >> 12, 64 << 10, MiB);
+}
