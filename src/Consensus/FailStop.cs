@@ -43,9 +43,17 @@ public static class ExitCode
     public const int OpenFiles = 11;
 }
 
+/// <summary>An exception after which the process can't go on.</summary>
+public interface IHasExitCode
+{
+    /// <summary>The code with which the process ends.</summary>
+    int ExitCode { get; }
+}
+
 /// <summary>Ends the process at once when going on could break a promise.</summary>
 public static partial class FailStop
 {
+    private static readonly Lock _ending = new();
     private static IDisposable? _log;
 
     /// <summary>From now on this log writes out what it still holds before the process ends: those lines tell what led to it.</summary>
@@ -58,6 +66,8 @@ public static partial class FailStop
     [DoesNotReturn]
     public static void Now(int code, string message)
     {
+        // The first failure names the exit code. Those that follow from it wait here for the end.
+        _ending.Enter();
         Interlocked.Exchange(ref _log, null)?.Dispose();
         Console.Error.WriteLine($"raftcluster-node: {message}");
         Console.Error.Flush();

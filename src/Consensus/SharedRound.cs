@@ -42,7 +42,7 @@ internal sealed class SharedRound(Func<Task<long?>> round)
         }
         finally
         {
-            _ = RunAsync();
+            BackgroundTasks.Forget("read index", OnFailure.EndNode, RunAsync());
         }
     }
 

@@ -75,11 +75,13 @@ internal sealed partial class Rebuild(
         if (!_isOver)
         {
             Log.Begun(logger, storage.RebuildReason!);
-            _running = RunAsync(ComeBackAsync, _stopping.Token);
+            _running = BackgroundTasks.WatchAsync(
+                "rebuild", OnFailure.EndNode, RunAsync(ComeBackAsync, _stopping.Token));
         }
         else if (_isNew)
         {
-            _running = RunAsync(GrowUpAsync, _stopping.Token);
+            _running = BackgroundTasks.WatchAsync(
+                "rebuild", OnFailure.EndNode, RunAsync(GrowUpAsync, _stopping.Token));
         }
     }
 

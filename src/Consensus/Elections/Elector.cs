@@ -250,7 +250,10 @@ internal sealed partial class Elector(
         }
     }
 
-    private Task Begin(Func<Task> change) => Task.Run(async () =>
+    private Task Begin(Func<Task> change) =>
+        BackgroundTasks.WatchAsync("election", OnFailure.EndNode, Task.Run(() => ChangeAsync(change)));
+
+    private async Task ChangeAsync(Func<Task> change)
     {
         try
         {
@@ -261,13 +264,13 @@ internal sealed partial class Elector(
         {
             // The node stops.
         }
-    });
+    }
 
     private void Ask(Poll poll)
     {
         foreach (var voter in poll.Others)
         {
-            _ = AskAsync(poll, voter);
+            BackgroundTasks.Forget("vote request", OnFailure.EndNode, AskAsync(poll, voter));
         }
     }
 

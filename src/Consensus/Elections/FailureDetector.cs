@@ -25,7 +25,7 @@ internal sealed partial class FailureDetector(
     {
         if (contact.Last == other && peers.Find(other) is { Link: { } link } peer)
         {
-            _ = LookAsync(peer.Member, link);
+            BackgroundTasks.Forget("failure detector", OnFailure.EndNode, LookAsync(peer.Member, link));
         }
     }
 

@@ -162,7 +162,8 @@ internal sealed partial class LeadershipChanges(
     {
         if (elector.IsDrained)
         {
-            _leaving = LeaveLeadingAsync(_leaving, _disposing.Token);
+            _leaving = BackgroundTasks.WatchAsync(
+                "drain", OnFailure.EndNode, LeaveLeadingAsync(_leaving, _disposing.Token));
         }
     }
 

@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Consensus.Elections;
 /// Keeps the connections open that an election needs, in both directions between any two nodes: to make them first would
 /// take longer than the election. Learners are prepared for as well: a promotion is no time to begin.
 /// </summary>
-internal sealed class ReadyLinks(PeerTable peers, ConsensusOptions options) : Background
+internal sealed class ReadyLinks(PeerTable peers, ConsensusOptions options) : Background("peer links")
 {
     private static readonly TimeSpan _longestPause = TimeSpan.FromSeconds(1);
 

@@ -72,7 +72,7 @@ internal sealed class ForwardingQueue(IPeerLink to, long mostWaiting)
     {
         if (TakeFrame() is { } batches)
         {
-            _ = SendAsync(batches);
+            BackgroundTasks.Forget("forwarded proposals", OnFailure.EndNode, SendAsync(batches));
         }
     }
 

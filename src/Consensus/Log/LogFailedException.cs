@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Consensus.Log;
 /// </summary>
 /// <param name="exitCode">One of <see cref="ExitCode"/>.</param>
 /// <param name="message">What happened and where.</param>
-public sealed class LogFailedException(int exitCode, string message) : Exception(message)
+public sealed class LogFailedException(int exitCode, string message) : Exception(message), IHasExitCode
 {
     /// <summary>The code with which the process should have ended.</summary>
     public int ExitCode { get; } = exitCode;

@@ -125,7 +125,7 @@ public sealed partial class SegmentedLog : IRaftLog
         if (writesHere && StateMachine.Mutant.Is(StateMachine.Mutant.AcknowledgeBeforeFlush))
         {
             // A follower that syncs on this thread can't answer before that, however early it is told.
-            _ = Task.Run(WriteHere);
+            BackgroundTasks.Forget("log write", OnFailure.EndNode, Task.Run(WriteHere));
             return stored;
         }
 

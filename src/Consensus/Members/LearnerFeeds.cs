@@ -47,7 +47,8 @@ internal sealed class LearnerFeeds(
             {
                 if (!_running.ContainsKey(peer))
                 {
-                    _running[peer] = Task.Run(() => FeedAsync(peer, term), CancellationToken.None);
+                    _running[peer] = BackgroundTasks.WatchAsync(
+                        "learner", OnFailure.EndNode, Task.Run(() => FeedAsync(peer, term), CancellationToken.None));
                 }
             }
         }

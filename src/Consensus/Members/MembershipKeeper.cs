@@ -15,7 +15,9 @@ internal sealed partial class MembershipKeeper(
     private Task _running = Task.CompletedTask;
 
     /// <summary>Begins.</summary>
-    public void Start() => _running = Task.WhenAll(RunAsync(), BeginAtOnceAsync());
+    public void Start() => _running = Task.WhenAll(
+        BackgroundTasks.RunAsync("membership", OnFailure.EndNode, _ => RunAsync(), _stopping.Token),
+        BackgroundTasks.RunAsync("first state version", OnFailure.EndNode, _ => BeginAtOnceAsync(), _stopping.Token));
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()

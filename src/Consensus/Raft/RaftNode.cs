@@ -77,7 +77,8 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
         if (AuditTrail is PersistentLog log)
         {
             log.Standing = () => ElectionControl.Restore(this, _timeout);
-            log.Void ??= () => _ = Task.Run(FollowAnewAsync, CancellationToken.None);
+            log.Void ??= () => BackgroundTasks.Forget(
+                "return to following", OnFailure.EndNode, Task.Run(FollowAnewAsync, CancellationToken.None));
         }
 
         await Adopt().ConfigureAwait(false);

@@ -23,7 +23,8 @@ internal sealed partial class LogCompactor(
     private long _at = time.GetTimestamp();
 
     /// <summary>Begins to look after the log.</summary>
-    public void Start() => _running = RunAsync();
+    public void Start() =>
+        _running = BackgroundTasks.RunAsync("log compaction", OnFailure.EndNode, _ => RunAsync(), _stopping.Token);
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()

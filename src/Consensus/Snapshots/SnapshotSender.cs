@@ -40,7 +40,8 @@ internal sealed partial class SnapshotSender(
             return;
         }
 
-        _ = Task.Run(() => RunAsync(term), CancellationToken.None);
+        BackgroundTasks.Forget(
+            "snapshot transfer", OnFailure.EndNode, Task.Run(() => RunAsync(term), CancellationToken.None));
     }
 
     /// <inheritdoc/>

@@ -217,14 +217,22 @@ internal sealed partial class Proposer(
     /// <summary>Proposes what waits, as far as there is room for more entries under way.</summary>
     public void ProposeWaiting()
     {
-        while (TakeSlot() is { } next)
+        try
         {
-            // Outside the lock, since it may read rows.
-            var judged = Room?.Judge(CollectionsMarshal.AsSpan(next), isApplied()) ?? next.Count;
-            if (TakeBatch(CollectionsMarshal.AsSpan(next)[..judged]) is { } batch)
+            while (TakeSlot() is { } next)
             {
-                _ = ReplicateAsync(batch);
+                // Outside the lock, since it may read rows.
+                var judged = Room?.Judge(CollectionsMarshal.AsSpan(next), isApplied()) ?? next.Count;
+                if (TakeBatch(CollectionsMarshal.AsSpan(next)[..judged]) is { } batch)
+                {
+                    BackgroundTasks.Forget("proposer", OnFailure.EndNode, ReplicateAsync(batch));
+                }
             }
+        }
+        catch (Exception failure) when (failure is not ObjectDisposedException)
+        {
+            // The slot stays taken, so this node would lead on and never write again.
+            BackgroundTasks.Report("proposer", OnFailure.EndNode, failure);
         }
     }
 
@@ -280,7 +288,7 @@ internal sealed partial class Proposer(
     {
         if (Array.Exists(batch.Proposals, static proposal => proposal.Durability == Durability.Leader))
         {
-            _ = AcceptOnSyncAsync(batch, entry.Index, entry.Term);
+            BackgroundTasks.Forget("proposer", OnFailure.EndNode, AcceptOnSyncAsync(batch, entry.Index, entry.Term));
         }
     }
 

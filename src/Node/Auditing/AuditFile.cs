@@ -1,6 +1,7 @@
 using System.Globalization;
 using Microsoft.Win32.SafeHandles;
 using RaftCluster.Node.Configuration;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Auditing;
 
@@ -108,7 +109,7 @@ internal sealed class AuditFile(string path, long size) : IDisposable
     private void Append(ReadOnlySpan<byte> bytes)
     {
         RandomAccess.Write(_file!, bytes, _end);
-        DurableFile.Sync(_file!, path);
+        FileSync.Sync(_file!, path);
         _end += bytes.Length;
     }
 

@@ -28,7 +28,8 @@ internal sealed partial class BackupKeeper : IAsyncDisposable
     {
         (_source, _schedule, _consensus, _audit, _time, _log) = (source, schedule, consensus, audit, time, log);
         source.Report = new BackupReport(schedule.Folder, null, null, null);
-        _running = Task.Run(() => RunAsync(_stopping.Token));
+        _running = BackgroundTasks.RunAsync(
+            "scheduled backups", OnFailure.Restart, stop => Task.Run(() => RunAsync(stop), stop), _stopping.Token);
     }
 
     /// <summary>Starts it. Each backup is written to the audit log; null for nowhere.</summary>
@@ -47,17 +48,10 @@ internal sealed partial class BackupKeeper : IAsyncDisposable
     private async Task RunAsync(CancellationToken token)
     {
         var pause = TimeSpan.Zero;
-        try
+        while (true)
         {
-            while (true)
-            {
-                await Task.Delay(pause, _time, token).ConfigureAwait(false);
-                pause = await StepAsync(token).ConfigureAwait(false);
-            }
-        }
-        catch (OperationCanceledException) when (token.IsCancellationRequested)
-        {
-            // The node stops; the next start goes on with what the folder holds.
+            await Task.Delay(pause, _time, token).ConfigureAwait(false);
+            pause = await StepAsync(token).ConfigureAwait(false);
         }
     }
 

@@ -48,7 +48,9 @@ internal sealed partial class ChangeHub : IAsyncDisposable
         _maker = new RenderedEvent.Maker(mark);
         Recent = new RecentEvents(limits.RecentBytes);
         Dropped = new DroppedHistory(this);
-        _running = Task.Run(RunAsync);
+
+        // After an exception its buffer may miss changes, and nothing more may be served from it.
+        _running = BackgroundTasks.RunAsync("change feed", OnFailure.EndNode, _ => Task.Run(RunAsync), _stop.Token);
     }
 
     /// <summary>The rows and the change log.</summary>
@@ -181,11 +183,6 @@ internal sealed partial class ChangeHub : IAsyncDisposable
         {
             // Nothing more may be served of it; and the next start must know, or it would end here again.
             _consensus.Fail(failed);
-        }
-        catch (Exception failed)
-        {
-            // What is in memory is not what it must be: nothing more may be served.
-            FailStop.Now(ExitCode.Internal, failed.Message);
         }
     }
 

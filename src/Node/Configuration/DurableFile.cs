@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Configuration;
 
@@ -14,7 +15,7 @@ internal static partial class DurableFile
         using (var file = File.OpenHandle(aside, FileMode.Create, FileAccess.Write, FileShare.None))
         {
             RandomAccess.Write(file, content, 0);
-            Sync(file, aside);
+            FileSync.Sync(file, aside);
         }
 
         File.Move(aside, path, overwrite: true);
@@ -36,23 +37,7 @@ internal static partial class DurableFile
         }
 
         using var handle = new SafeFileHandle(descriptor, ownsHandle: true);
-        Sync(handle, folder);
-    }
-
-    /// <summary>.NET's own flush returns normally when the disk reports an error, so libc is asked itself.</summary>
-    /// <exception cref="IOException">The file could not be brought to disk.</exception>
-    public static void Sync(SafeFileHandle file, string name)
-    {
-        if (OperatingSystem.IsWindows())
-        {
-            RandomAccess.FlushToDisk(file);
-            return;
-        }
-
-        if (FSync(file) != 0)
-        {
-            throw new IOException($"{name} can't be brought to disk: {Marshal.GetLastPInvokeErrorMessage()}");
-        }
+        FileSync.Sync(handle, folder);
     }
 
     private static readonly int OpenDirectory = OperatingSystem.IsLinux()
@@ -63,7 +48,4 @@ internal static partial class DurableFile
 
     [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     private static partial int Open(string path, int flags, int mode);
-
-    [LibraryImport("libc", EntryPoint = "fsync", SetLastError = true)]
-    private static partial int FSync(SafeFileHandle file);
 }

@@ -16,7 +16,8 @@ public sealed class FreshnessKeeper : IAsyncDisposable
 
     /// <summary>Starts.</summary>
     public FreshnessKeeper(ReadGate gate, Freshness freshness, TimeProvider time) =>
-        _run = RunAsync(gate, freshness, time, _stop.Token);
+        _run = BackgroundTasks.RunAsync(
+            "freshness", OnFailure.Restart, stop => RunAsync(gate, freshness, time, stop), _stop.Token);
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
@@ -29,24 +30,17 @@ public sealed class FreshnessKeeper : IAsyncDisposable
     private static async Task RunAsync(ReadGate gate, Freshness freshness, TimeProvider time, CancellationToken stop)
     {
         using var timer = new PeriodicTimer(Interval, time);
-        try
+        while (await timer.WaitForNextTickAsync(stop))
         {
-            while (await timer.WaitForNextTickAsync(stop))
+            if (freshness.Staleness is { } staleness && staleness < Interval)
             {
-                if (freshness.Staleness is { } staleness && staleness < Interval)
-                {
-                    continue;
-                }
-
-                using var limit = new CancellationTokenSource(_timeLimit, time);
-                using var expiry = CancellationTokenSource.CreateLinkedTokenSource(stop, limit.Token);
-                // A read index that does not come is no event: the staleness grows, and that is what readers are told.
-                await gate.ConfirmAsync(expiry.Token);
+                continue;
             }
-        }
-        catch (OperationCanceledException) when (stop.IsCancellationRequested)
-        {
-            // The node stops.
+
+            using var limit = new CancellationTokenSource(_timeLimit, time);
+            using var expiry = CancellationTokenSource.CreateLinkedTokenSource(stop, limit.Token);
+            // A read index that does not come is no event: the staleness grows, and that is what readers are told.
+            await gate.ConfirmAsync(expiry.Token);
         }
     }
 }

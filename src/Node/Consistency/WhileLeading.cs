@@ -7,11 +7,22 @@ namespace RaftCluster.Node.Consistency;
 internal static class WhileLeading
 {
     /// <summary>Runs some work once for each term in which this node leads, and never twice at once.</summary>
+    /// <param name="name">Names the work in the log. After an exception it restarts within the term.</param>
     /// <param name="cluster">Tells when this node leads.</param>
     /// <param name="serve">The work. It gets the term, and a token that is cancelled when that leadership ends.</param>
     /// <param name="fail">Ends the process when the work can't read the rows.</param>
     /// <param name="stop">Cancelled when the node stops.</param>
-    public static async Task RunAsync(
+    public static Task RunAsync(
+        string name,
+        IClusterStatus cluster,
+        Func<long, CancellationToken, Task> serve,
+        Action<StorageException> fail,
+        CancellationToken stop) =>
+        BackgroundTasks.RunAsync(
+            $"{name}: terms", OnFailure.Restart, _ => FollowTermsAsync(name, cluster, serve, fail, stop), stop);
+
+    private static async Task FollowTermsAsync(
+        string name,
         IClusterStatus cluster,
         Func<long, CancellationToken, Task> serve,
         Action<StorageException> fail,
@@ -21,18 +32,20 @@ internal static class WhileLeading
         while (!stop.IsCancellationRequested)
         {
             using var over = new CancellationTokenSource();
-            var serving = term > 0 ? ServeAsync(serve, term, fail, over.Token) : Task.CompletedTask;
+            var led = term;
+            var serving = led == 0
+                ? Task.CompletedTask
+                : BackgroundTasks.RunAsync(
+                    name, OnFailure.Restart, token => ServeAsync(serve, led, fail, token), over.Token);
             try
             {
                 term = await cluster.WaitForLedTermAsync(term, stop).ConfigureAwait(false);
             }
-            catch (OperationCanceledException) when (stop.IsCancellationRequested)
+            finally
             {
-                // The node stops.
+                await over.CancelAsync().ConfigureAwait(false);
+                await serving.ConfigureAwait(false);
             }
-
-            await over.CancelAsync().ConfigureAwait(false);
-            await serving.ConfigureAwait(false);
         }
     }
 
@@ -42,10 +55,6 @@ internal static class WhileLeading
         try
         {
             await serve(term, over).ConfigureAwait(false);
-        }
-        catch (OperationCanceledException) when (over.IsCancellationRequested)
-        {
-            // The next leader goes on.
         }
         catch (StorageException failed)
         {

@@ -82,7 +82,7 @@ internal sealed class OpenRoom
 
         if (writing is not null)
         {
-            _ = WriteAsync(writing);
+            BackgroundTasks.Forget("document write", OnFailure.Log, WriteAsync(writing));
         }
     }
 

@@ -81,12 +81,12 @@ internal sealed class Rooms(ChangeHub hub, IRoomHost host) : IAsyncDisposable
         }
 
         _open[room.Name] = room;
-        _running[room] = Task.Run(() => RunAsync(room));
+        _running[room] = BackgroundTasks.WatchAsync("document rooms", OnFailure.Log, Task.Run(() => RunAsync(room)));
     }
 
     private async Task RunAsync(OpenRoom room)
     {
-        await room.RunAsync();
+        await BackgroundTasks.WatchAsync("document room", OnFailure.Log, room.RunAsync());
         lock (_lock)
         {
             _ = _running.Remove(room);

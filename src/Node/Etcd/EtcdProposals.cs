@@ -7,7 +7,7 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Etcd;
 
-/// <summary>Proposes the transactions of etcd's clients, and tells what came of them in etcd's options.</summary>
+/// <summary>Proposes the transactions of etcd's clients, and tells what came of them in etcd's terms.</summary>
 /// <param name="api">What the node consists of.</param>
 internal sealed class EtcdProposals(NodeServices api)
 {

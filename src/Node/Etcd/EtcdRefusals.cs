@@ -5,7 +5,7 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Etcd;
 
-/// <summary>Says in etcd's options why a request got no answer of this node's making.</summary>
+/// <summary>Says in etcd's terms why a request got no answer of this node's making.</summary>
 internal static class EtcdRefusals
 {
     /// <summary>Of a problem, if there is one.</summary>

@@ -22,15 +22,13 @@ internal static partial class ClockCheck
     public static async Task<bool> WaitAsync(
         AppliedPosition applied, ConfigurationAt members, NodeOptions options, StopSignal stop, Supervisor supervisor, ILogger log, TimeProvider time)
     {
-        using var stopped = new CancellationTokenSource();
-        _ = stop.Requested.ContinueWith(_ => stopped.Cancel(), TaskScheduler.Default);
         var history = DateTimeOffset.UnixEpoch.AddTicks(applied.Time * TimeSpan.TicksPerMicrosecond);
         try
         {
             for (var looks = 0; history - time.GetUtcNow() > options.MaxClockSkew; looks++)
             {
                 if (options.AcceptHistoryTime
-                    || (looks % AskEach == 0 && await ClockSurvey.AgreesAsync(NodeHost.OptionsOf(options), members, time, stopped.Token)))
+                    || (looks % AskEach == 0 && await ClockSurvey.AgreesAsync(NodeHost.OptionsOf(options), members, time, stop.Token)))
                 {
                     LogHistoryAhead(log, options.Node, Show(history), Show(time.GetUtcNow()));
                     return true;
@@ -42,12 +40,12 @@ internal static partial class ClockCheck
                 }
 
                 supervisor.Say($"waits for this machine's clock, which says {Show(time.GetUtcNow())}, to reach its history, {Show(history)}");
-                await Task.Delay(_untilClockIsLookedAt, time, stopped.Token);
+                await Task.Delay(_untilClockIsLookedAt, time, stop.Token);
             }
 
             return true;
         }
-        catch (OperationCanceledException) when (stopped.IsCancellationRequested)
+        catch (OperationCanceledException) when (stop.Token.IsCancellationRequested)
         {
             return false;
         }

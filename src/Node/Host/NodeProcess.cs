@@ -28,6 +28,7 @@ internal static partial class NodeProcess
         var levels = new LevelSwitch(options.LogLevel);
         using var logging = NodeLogging.Create(options, time, levels, diagnosis.Log);
         var log = logging.CreateLogger("RaftCluster.Node");
+        new TaskFailures(log, FailStop.Now, time).UseForProcess();
         using var switching = levels.Listen(log);
         foreach (var warning in options.Warnings)
         {
@@ -75,12 +76,10 @@ internal static partial class NodeProcess
                 ?? (options.Join is null || !options.Members.IsEmpty ? null : await ClusterJoin.CheckAsync(options, folder));
         }
 
-        using var stopped = new CancellationTokenSource();
-        _ = stop.Requested.ContinueWith(_ => stopped.Cancel(), TaskScheduler.Default);
         try
         {
-            return (options.Members.IsEmpty ? options.Join : await ClusterJoin.FindAsync(options, stopped.Token)) is { } through
-                ? await ClusterJoin.RunAsync(options with { Join = through, Members = [] }, folder, time, log, stopped.Token)
+            return (options.Members.IsEmpty ? options.Join : await ClusterJoin.FindAsync(options, stop.Token)) is { } through
+                ? await ClusterJoin.RunAsync(options with { Join = through, Members = [] }, folder, time, log, stop.Token)
                 : folder.Claim(NodeIdentity.Of(options), options.Stated);
         }
         catch (OperationCanceledException)

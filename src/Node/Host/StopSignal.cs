@@ -6,6 +6,7 @@ namespace RaftCluster.Node.Host;
 internal sealed class StopSignal : IDisposable
 {
     private readonly TaskCompletionSource _requested = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly CancellationTokenSource _stopping = new();
     private readonly CancellationTokenSource _hurry = new();
     private readonly PosixSignalRegistration[] _signals;
 
@@ -17,11 +18,18 @@ internal sealed class StopSignal : IDisposable
     /// <summary>Ends when the process is asked to stop.</summary>
     public Task Requested => _requested.Task;
 
+    /// <summary>Cancelled when a stop is requested.</summary>
+    public CancellationToken Token => _stopping.Token;
+
     /// <summary>Cancelled when it is asked again.</summary>
     public CancellationToken Hurry => _hurry.Token;
 
     /// <summary>Asks the process to stop; asking so again changes nothing.</summary>
-    public void Request() => _requested.TrySetResult();
+    public void Request()
+    {
+        _ = _stopping.CancelAsync();
+        _requested.TrySetResult();
+    }
 
     /// <inheritdoc/>
     public void Dispose()
@@ -38,9 +46,11 @@ internal sealed class StopSignal : IDisposable
     {
         // The runtime would end the process otherwise.
         context.Cancel = true;
-        if (!_requested.TrySetResult())
+        if (Requested.IsCompleted)
         {
             _hurry.Cancel();
         }
+
+        Request();
     }
 }

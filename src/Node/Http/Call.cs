@@ -125,7 +125,7 @@ internal sealed class Call(HttpContext http, HttpServices api, RequestTarget tar
     public override Hash128 HashOf(ReadOnlySpan<byte> body) => Options.From?.Hash ?? RequestHash.Of(this, body);
 
     /// <summary>Whether the options were read: not when they, or the path, were refused.</summary>
-    public bool HasTerms => _options is not null;
+    public bool HasOptions => _options is not null;
 
     public override RequestOptions Options =>
         _options ?? throw new InvalidOperationException("the options were not read");
@@ -134,7 +134,7 @@ internal sealed class Call(HttpContext http, HttpServices api, RequestTarget tar
 
     /// <summary>Reads what the request asks of the cluster.</summary>
     /// <returns>What is wrong; null when nothing is.</returns>
-    public Problem? ReadFreshness()
+    public Problem? ReadOptions()
     {
         RequestOptions? options = null;
         var problem = QueryParameters.Read(target.Query, out _query)

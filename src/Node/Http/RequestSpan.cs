@@ -78,7 +78,7 @@ internal static class RequestSpan
 
     private static void TellTerms(Activity span, Call call)
     {
-        if (!call.HasTerms)
+        if (!call.HasOptions)
         {
             return;
         }

@@ -1,5 +1,4 @@
 using System.Threading.Channels;
-using RaftCluster.StateMachine.Storage;
 using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Leaderless;
@@ -25,7 +24,8 @@ internal sealed class CopyKeeper(
     private long _sweptAt;
 
     /// <summary>Begins.</summary>
-    public void Start() => _running = GuardAsync(RunAsync);
+    public void Start() => _running = BackgroundTasks.RunAsync(
+        "leaderless upkeep", OnFailure.Restart, stop => Task.Run(() => RunAsync(stop), stop), _stopping.Token);
 
     /// <summary>Has it look for work now.</summary>
     public void Wake() => _wakes.Writer.TryWrite(true);
@@ -134,23 +134,9 @@ internal sealed class CopyKeeper(
     {
         if (!_jobs.TryGetValue(name, out var before) || before.IsCompleted)
         {
-            _jobs[name] = GuardAsync(job);
-        }
-    }
-
-    private async Task GuardAsync(Func<CancellationToken, Task> job)
-    {
-        try
-        {
-            await Task.Run(() => job(_stopping.Token)).ConfigureAwait(false);
-        }
-        catch (Exception ended) when (ended is OperationCanceledException or ObjectDisposedException)
-        {
-            // The node stops.
-        }
-        catch (StorageException failed)
-        {
-            FailStop.Now(StorageFaults.ExitCodeOf(failed.Fault), failed.Message);
+            // A job that fails is due again at the next pass.
+            _jobs[name] = BackgroundTasks.WatchAsync(
+                $"leaderless {name}", OnFailure.Log, Task.Run(() => job(_stopping.Token)));
         }
     }
 }

@@ -52,7 +52,9 @@ internal sealed class HandOff(CopyParts parts, Action<string> overflowed) : IAsy
             if (!_nodes.TryGetValue(node, out var lacking))
             {
                 var hints = new Hints();
-                _nodes[node] = lacking = (hints, Task.Run(() => RunAsync(node, hints)));
+                var running = BackgroundTasks.RunAsync(
+                    "hinted handoff", OnFailure.Restart, _ => Task.Run(() => RunAsync(node, hints)), _stopping.Token);
+                _nodes[node] = lacking = (hints, running);
             }
 
             if (lacking.Hints.Add(write.Place))
@@ -98,6 +100,12 @@ internal sealed class HandOff(CopyParts parts, Action<string> overflowed) : IAsy
         catch (Exception ended) when (ended is OperationCanceledException or ObjectDisposedException)
         {
             // The node stops. It compares its copy with the others when it is back.
+        }
+        catch
+        {
+            // The hints that were under way are lost, so a comparison must find their rows.
+            overflowed(node);
+            throw;
         }
     }
 

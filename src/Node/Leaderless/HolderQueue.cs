@@ -156,7 +156,7 @@ internal sealed class HolderQueue
     {
         if (taken is not null)
         {
-            _ = SendAsync(taken);
+            BackgroundTasks.Forget("replica requests", OnFailure.EndNode, SendAsync(taken));
         }
     }
 

@@ -51,7 +51,7 @@ internal sealed partial class LocalCopy
     {
         if (_cutting.IsCompleted && _log.BytesFrom(_log.FirstIndex) > LongestLog)
         {
-            _cutting = Task.Run(Cut);
+            _cutting = BackgroundTasks.WatchAsync("leaderless log compaction", OnFailure.EndNode, Task.Run(Cut));
         }
     }
 

@@ -65,7 +65,7 @@ public sealed partial class LeaseKeeper : ILeaseListener, IAsyncDisposable
     private TimeSpan Now => _time.GetElapsedTime(_origin);
 
     /// <summary>Begins to count whenever this node leads.</summary>
-    public void Start() => _running = WhileLeading.RunAsync(_consensus, LeadAsync, _fail, _stopping.Token);
+    public void Start() => _running = WhileLeading.RunAsync("leases", _consensus, LeadAsync, _fail, _stopping.Token);
 
     /// <summary>
     /// Gives a lease a full term from this call on. That this node leads is proved by a round that begins after the call,
@@ -168,7 +168,15 @@ public sealed partial class LeaseKeeper : ILeaseListener, IAsyncDisposable
         var tenure = new Tenure(term);
         Take(tenure);
         using var ending = over.Register(() => Take(null));
-        await Task.Run(() => ServeAsync(tenure), CancellationToken.None).ConfigureAwait(false);
+        try
+        {
+            await Task.Run(() => ServeAsync(tenure), CancellationToken.None).ConfigureAwait(false);
+        }
+        finally
+        {
+            // After a failure this ends the tenure's other loops, and the restart gives each lease a full term.
+            Take(null);
+        }
     }
 
     private async Task ServeAsync(Tenure tenure)

@@ -64,7 +64,7 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
 
         if (isFirst)
         {
-            _ = RunAsync(name);
+            BackgroundTasks.Forget("lock exits", OnFailure.Log, RunAsync(name));
         }
 
         return await leaver.Task.ConfigureAwait(false);
@@ -77,7 +77,8 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
             try
             {
                 // They came at about the same time, with the same deadline.
-                await LeaveAsync(name, leavers, leavers[^1].Cancellation).ConfigureAwait(false);
+                var leaving = LeaveAsync(name, leavers, leavers[^1].Cancellation);
+                await BackgroundTasks.WatchAsync("lock exit", OnFailure.Log, leaving).ConfigureAwait(false);
             }
             finally
             {

@@ -54,7 +54,7 @@ public sealed class LockVisits(IProposer consensus, TimeProvider time)
             }
         }
 
-        _ = GiveUpAsync(visit, open);
+        BackgroundTasks.Forget("abandoned lock request", OnFailure.Log, GiveUpAsync(visit, open));
     }
 
     private async Task GiveUpAsync(Visit visit, Open open)

@@ -16,7 +16,8 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
     private readonly Task _running;
 
     private AddressAnnouncer(NodeOptions options, IClusterStatus consensus, TimeProvider time, ILogger log) =>
-        _running = RunAsync(options, consensus, time, log);
+        _running = BackgroundTasks.RunAsync(
+            "address announcement", OnFailure.Restart, _ => RunAsync(options, consensus, time, log), _stopping.Token);
 
     /// <summary>Begins, when there is something to say.</summary>
     public static AddressAnnouncer Start(NodeOptions options, IClusterStatus consensus, TimeProvider time, ILogger log) =>

@@ -19,6 +19,7 @@ internal sealed class RuntimeCollector : ICollector
         sheet.Set(Series.PoolThreads, ThreadPool.ThreadCount);
         sheet.Set(Series.PoolQueue, ThreadPool.PendingWorkItemCount);
         sheet.Count(Series.LockContentions, Monitor.LockContentionCount);
+        sheet.Count(Series.TaskFailures, Consensus.TaskFailures.Current.Count);
         return default;
     }
 }

@@ -270,6 +270,8 @@ internal static class Series
     public static readonly SeriesDefinition PoolThreads = Gauge("raftcluster_runtime_pool_threads", "Threads of the thread pool.");
     public static readonly SeriesDefinition PoolQueue = Gauge("raftcluster_runtime_pool_queue_length", "Work that waits for a thread of the pool.");
     public static readonly SeriesDefinition LockContentions = Counter("raftcluster_runtime_lock_contentions_total", "Times that a thread had to wait for a lock of the runtime.");
+    public static readonly SeriesDefinition TaskFailures = Counter(
+        "raftcluster_background_task_failures_total", "Unexpected exceptions in background work. The log names each.");
 
     /// <summary>What the Prometheus library tells of the process and its runtime, by its own names.</summary>
     public static readonly (string Name, string Help)[] OfTheLibrary =

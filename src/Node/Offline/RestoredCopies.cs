@@ -3,6 +3,7 @@ using RaftCluster.Node.Backups;
 using RaftCluster.Node.Leaderless;
 using RaftCluster.Node.Routing;
 using RaftCluster.Node.Tables;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine.Copies;
 using RaftCluster.StateMachine.Storage;
 
@@ -98,6 +99,7 @@ internal static class RestoredCopies
             bytes.ResetWrittenCount();
         }
 
-        file.Flush(flushToDisk: true);
+        file.Flush();
+        FileSync.Sync(file.SafeFileHandle, path);
     }
 }

@@ -84,9 +84,12 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         _givenAt = time.GetTimestamp();
         _most = Math.Max(1, (long)(rate * Step.TotalSeconds));
         _running = Task.WhenAll(
-            WhileLeading.RunAsync(consensus, (_, over) => RunAsync(Look, BoundAsync, over), _fail, _stopping.Token),
-            RunAsync(Step, SweepAsync, _stopping.Token),
-            RunAsync(Rest, TidyAsync, _stopping.Token));
+            WhileLeading.RunAsync(
+                "history retention", consensus, (_, over) => RunAsync(Look, BoundAsync, over), _fail, _stopping.Token),
+            BackgroundTasks.RunAsync(
+                "history sweep", OnFailure.Restart, stop => RunAsync(Step, SweepAsync, stop), _stopping.Token),
+            BackgroundTasks.RunAsync(
+                "store tidying", OnFailure.Restart, stop => RunAsync(Rest, TidyAsync, stop), _stopping.Token));
     }
 
     /// <summary>Up to which floor everything was removed; -1 before the first time.</summary>

@@ -44,7 +44,7 @@ internal sealed class SiteKeeper : IAsyncDisposable
         }
 
         _homes = new HomeKeeper(local, SettledOf);
-        _run = WhileLeading.RunAsync(local.Consensus, LeadAsync, local.Consensus.Fail, _stop.Token);
+        _run = WhileLeading.RunAsync("sites", local.Consensus, LeadAsync, local.Consensus.Fail, _stop.Token);
     }
 
     /// <summary>Sends requests to other sites.</summary>
@@ -138,7 +138,10 @@ internal sealed class SiteKeeper : IAsyncDisposable
         await EndAsync(_links.Keys);
     }
 
-    private async Task RepeatAsync(Func<Task> pause, Func<Task> act, CancellationToken over)
+    private Task RepeatAsync(Func<Task> pause, Func<Task> act, CancellationToken over) =>
+        BackgroundTasks.RunAsync("site upkeep", OnFailure.Restart, _ => LoopAsync(pause, act, over), over);
+
+    private async Task LoopAsync(Func<Task> pause, Func<Task> act, CancellationToken over)
     {
         while (!over.IsCancellationRequested)
         {
@@ -187,7 +190,9 @@ internal sealed class SiteKeeper : IAsyncDisposable
                 AskedRound = () => _askedRounds.GetValueOrDefault(site),
             };
             var stop = CancellationTokenSource.CreateLinkedTokenSource(over);
-            _links[site] = (link, stop, Task.Run(() => link.RunAsync(stop.Token), CancellationToken.None));
+            var running = BackgroundTasks.RunAsync(
+                "site link", OnFailure.Restart, token => Task.Run(() => link.RunAsync(token), token), stop.Token);
+            _links[site] = (link, stop, running);
         }
 
         await _homes.KeepAsync(over);

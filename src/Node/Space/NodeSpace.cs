@@ -50,7 +50,7 @@ public sealed partial class NodeSpace : IAsyncDisposable
         (Node, Folder, _rows, _stated, _volume, _time, _logger) = (node, folder, rows, reserve, volume, time, logger);
         _room = new Room(0, 0, 0, 0, IsLow: false);
         LookAlone();
-        _running = RunAsync();
+        _running = BackgroundTasks.RunAsync("disk space", OnFailure.Restart, _ => RunAsync(), _stopping.Token);
     }
 
     /// <summary>The node's id.</summary>
@@ -114,16 +114,9 @@ public sealed partial class NodeSpace : IAsyncDisposable
     private async Task RunAsync()
     {
         using var timer = new PeriodicTimer(Period, _time);
-        try
+        while (await timer.WaitForNextTickAsync(_stopping.Token))
         {
-            while (await timer.WaitForNextTickAsync(_stopping.Token))
-            {
-                LookOnce(TimeSpan.Zero);
-            }
-        }
-        catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
-        {
-            // The node stops.
+            LookOnce(TimeSpan.Zero);
         }
     }
 

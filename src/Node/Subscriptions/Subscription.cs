@@ -324,7 +324,7 @@ internal sealed partial class Subscription : IDeliveries
         catch (Exception broken)
         {
             // The keeper loads it anew. No stored row may end the node, or stop the deliveries for lack of memory.
-            LogBroken(_services.Log, Name, broken);
+            BackgroundTasks.Report($"subscription {Name}", OnFailure.Log, broken);
             await Task.Delay(TimeSpan.FromSeconds(1), Over).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             End();
         }
@@ -336,9 +336,6 @@ internal sealed partial class Subscription : IDeliveries
             }
         }
     }
-
-    [LoggerMessage(1451, LogLevel.Error, "subscription {Name} is loaded anew after an error")]
-    private static partial void LogBroken(ILogger logger, string name, Exception error);
 
     [LoggerMessage(1452, LogLevel.Warning, "subscription {Name} is {State}: {Reason}")]
     private static partial void LogStopped(ILogger logger, string name, string state, string reason);

@@ -30,8 +30,8 @@ internal sealed class SubscriptionKeeper(SubscriptionServices services) : IAsync
     public SubscriptionServices Services => services;
 
     /// <summary>Begins to serve whenever this node leads.</summary>
-    public void Start() =>
-        _running = WhileLeading.RunAsync(services.Consensus, ServeAsync, services.Consensus.Fail, _stop.Token);
+    public void Start() => _running = WhileLeading.RunAsync(
+        "subscriptions", services.Consensus, ServeAsync, services.Consensus.Fail, _stop.Token);
 
     /// <summary>Whether this node leads, and has all that earlier leaders saved.</summary>
     /// <param name="proves">Whether a round to the majority must show now that it leads.</param>

@@ -18,7 +18,8 @@ internal sealed partial class WatchdogNotifier : IAsyncDisposable
     private readonly Task _running;
 
     private WatchdogNotifier(NodeOptions options, Supervisor supervisor, IClusterStatus consensus, TimeProvider time, ILogger log) =>
-        _running = RunAsync(options, supervisor, consensus, time, log);
+        _running = BackgroundTasks.RunAsync(
+            "watchdog", OnFailure.Restart, _ => RunAsync(options, supervisor, consensus, time, log), _stopping.Token);
 
     /// <summary>Says that the node serves, and begins.</summary>
     public static WatchdogNotifier Start(NodeOptions options, Supervisor supervisor, IClusterStatus consensus, TimeProvider time, ILogger log)

@@ -1,4 +1,5 @@
 using Microsoft.Win32.SafeHandles;
+using RaftCluster.Shared;
 
 namespace RaftCluster.StateMachine.Storage;
 
@@ -61,7 +62,7 @@ internal sealed class StoreFile : IDisposable
     }
 
     /// <summary>Waits until the disk has all of it.</summary>
-    public void Sync() => Do(() => RandomAccess.FlushToDisk(_handle));
+    public void Sync() => Do(() => FileSync.Sync(_handle, _path));
 
     /// <summary>Removes its name. An open file stays readable.</summary>
     public void Delete() => Do(() => File.Delete(_path));

@@ -1,3 +1,5 @@
+using RaftCluster.Shared;
+
 namespace RaftCluster.Cli;
 
 /// <summary>
@@ -38,7 +40,7 @@ internal sealed class SavedFile : IAsyncDisposable
     internal async Task SaveAsync(bool overwrites)
     {
         await _stream.FlushAsync();
-        Posix.Sync(_stream.SafeFileHandle, _path);
+        FileSync.Sync(_stream.SafeFileHandle, _path);
         await _stream.DisposeAsync();
         File.Move(_path + Unfinished, _path, overwrites);
         _isSaved = true;

@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
@@ -55,20 +56,6 @@ internal static partial class Posix
         return foreground;
     }
 
-    /// <summary>Brings a file to the disk. .NET's own way returns normally when the disk reports an error.</summary>
-    /// <exception cref="IOException">The disk failed.</exception>
-    internal static void Sync(SafeFileHandle file, string name)
-    {
-        if (OperatingSystem.IsWindows())
-        {
-            RandomAccess.FlushToDisk(file);
-        }
-        else if (FSync((int)file.DangerousGetHandle()) != 0)
-        {
-            throw new IOException($"{name} can't be brought to disk: {Marshal.GetLastPInvokeErrorMessage()}");
-        }
-    }
-
     /// <summary>Brings the names in a folder to the disk.</summary>
     /// <exception cref="IOException">The disk failed.</exception>
     internal static void SyncFolder(string folder)
@@ -79,20 +66,14 @@ internal static partial class Posix
         }
 
         var opened = Open(folder, O_RDONLY);
-        var error = opened < 0 || FSync(opened) != 0 ? Marshal.GetLastPInvokeErrorMessage() : null;
-        if (opened >= 0)
+        if (opened < 0)
         {
-            _ = Close(opened);
+            throw new IOException($"{folder} can't be brought to disk: {Marshal.GetLastPInvokeErrorMessage()}");
         }
 
-        if (error is not null)
-        {
-            throw new IOException($"{folder} can't be brought to disk: {error}");
-        }
+        using var handle = new SafeFileHandle(opened, ownsHandle: true);
+        FileSync.Sync(handle, folder);
     }
-
-    [LibraryImport("libc", EntryPoint = "fsync", SetLastError = true)]
-    private static partial int FSync(int file);
 
     [LibraryImport("libc", EntryPoint = "kill")]
     private static partial int Kill(int process, int signal);

@@ -1,5 +1,5 @@
-using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Consensus.Log.Disk;
 
@@ -50,19 +50,11 @@ internal sealed class LocalFile(string path, SafeFileHandle handle) : IDiskFile
     {
         if (OperatingSystem.IsWindows())
         {
-            LocalDisk.Guard("sync", Path, () => RandomAccess.FlushToDisk(handle));
+            LocalDisk.Guard("sync", Path, () => FileSync.Sync(handle, Path));
             return;
         }
 
-        // Not RandomAccess.FlushToDisk: on Unix it returns normally when fsync failed.
-        int error;
-        do
-        {
-            var result = OperatingSystem.IsMacOS() ? LibC.FCntl(handle, LibC.FullSync) : LibC.FDataSync(handle);
-            error = result == -1 ? Marshal.GetLastPInvokeError() : 0;
-        }
-        while (error == LibC.Interrupted);
-
+        var error = FileSync.TrySync(handle, dataOnly: true);
         if (error != 0)
         {
             throw DiskException.FromErrno("sync", Path, offset: null, error);

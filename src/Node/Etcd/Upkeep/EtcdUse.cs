@@ -26,7 +26,7 @@ internal sealed class EtcdUse(NodeServices api)
             && leadership.Leader is not null
             && Interlocked.Exchange(ref _term, leadership.Term) != leadership.Term)
         {
-            _ = NoteAsync();
+            BackgroundTasks.Forget("note of etcd clients", OnFailure.Log, NoteAsync());
         }
     }
 

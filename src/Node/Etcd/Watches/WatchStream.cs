@@ -307,8 +307,14 @@ internal sealed class WatchStream(NodeServices api, EtcdHeaders headers, EtcdPro
         }
     }
 
-    private void Later(Action act) => _ = Task.Delay(_soon, _hub.Time, call.Aborted).ContinueWith(
-        _ => act(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
+    private void Later(Action act) => BackgroundTasks.Forget("watch timer", OnFailure.Log, LaterAsync(act));
+
+    private async Task LaterAsync(Action act)
+    {
+        await Task.Delay(_soon, _hub.Time, call.Aborted)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
+        act();
+    }
 
     private async ValueTask TellProgressAsync()
     {

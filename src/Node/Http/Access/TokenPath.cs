@@ -19,7 +19,7 @@ internal static class TokenPath
     }
 
     /// <summary>Refuses what makes no sense for a token.</summary>
-    public static Problem? RefuseTerms(RequestOptions options) =>
+    public static Problem? RefuseOptions(RequestOptions options) =>
         options.Condition is { } header
             ? Problem.Malformed(header, $"{header} is about a row; a token is made or revoked whatever was there")
             : options.Durability == Durability.Leader
@@ -33,7 +33,7 @@ internal static class TokenDelete
     /// <summary>Answers the request.</summary>
     public static ValueTask AnswerAsync(Call call) =>
         (TokenPath.Read(call, out var name) ?? call.Query.RefuseRest()
-            ?? TokenPath.RefuseTerms(call.Options)) is { } problem
+            ?? TokenPath.RefuseOptions(call.Options)) is { } problem
             ? call.RefuseAsync(problem)
             : WritePath.RunAsync(call, new TokenRevocation(name), body: default);
 }

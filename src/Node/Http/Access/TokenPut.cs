@@ -17,7 +17,7 @@ internal static class TokenPut
     public static async ValueTask AnswerAsync(Call call)
     {
         var problem = TokenPath.Read(call, out var name) ?? call.Query.RefuseRest()
-            ?? TokenPath.RefuseTerms(call.Options);
+            ?? TokenPath.RefuseOptions(call.Options);
         problem ??= name == Authenticator.NameOfFile
             ? Problem.Malformed("name", $"'{name}' is how the audit log calls the tokens of that file: choose another name")
             : null;

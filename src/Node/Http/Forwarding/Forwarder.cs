@@ -52,7 +52,7 @@ internal sealed class Forwarder : IDisposable
         }, known));
         foreach (var other in others)
         {
-            _ = KeepConnectedAsync(other, _end.Token);
+            BackgroundTasks.Start("forwarding connection", end => KeepConnectedAsync(other, end), _end.Token);
         }
     }
 

@@ -9,7 +9,7 @@ internal static class EndLease
     public static ValueTask AnswerAsync(Call call)
     {
         var problem = LeasePath.Read(call, out var id) ?? call.Query.RefuseRest()
-            ?? LeasePath.RefuseTerms(call.Options);
+            ?? LeasePath.RefuseOptions(call.Options);
         return problem is not null ? call.RefuseAsync(problem) : WritePath.RunAsync(call, new LeaseEnd(id), body: default);
     }
 }

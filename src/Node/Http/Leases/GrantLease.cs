@@ -11,7 +11,7 @@ internal static class GrantLease
     /// <summary>Answers the request.</summary>
     public static async ValueTask AnswerAsync(Call call)
     {
-        if ((call.Query.RefuseRest() ?? LeasePath.RefuseTerms(call.Options)) is { } wrong)
+        if ((call.Query.RefuseRest() ?? LeasePath.RefuseOptions(call.Options)) is { } wrong)
         {
             await call.RefuseAsync(wrong);
             return;

@@ -11,7 +11,7 @@ internal static class KeepLease
     public static ValueTask AnswerAsync(Call call)
     {
         var problem = LeasePath.Read(call, out var id) ?? call.Query.RefuseRest()
-            ?? LeasePath.RefuseTerms(call.Options);
+            ?? LeasePath.RefuseOptions(call.Options);
         return problem is not null
             ? call.RefuseAsync(problem)
             : LeaseRequests.KeepAliveAsync(call, id);

@@ -18,7 +18,7 @@ internal static class LeasePath
     }
 
     /// <summary>Refuses what makes no sense for a lease or a lock: a condition on a row's tag, an answer before the commit.</summary>
-    public static Problem? RefuseTerms(RequestOptions options) =>
+    public static Problem? RefuseOptions(RequestOptions options) =>
         options.Condition is { } header
             ? Problem.Malformed(header, $"{header} is about a row; leases and locks have no entity tag")
             : options.Durability == Consensus.Durability.Leader

@@ -13,7 +13,7 @@ internal static class ReadLease
     public static ValueTask AnswerAsync(Call call)
     {
         var problem = LeasePath.Read(call, out var id) ?? call.Query.RefuseRest()
-            ?? LeasePath.RefuseTerms(call.Options);
+            ?? LeasePath.RefuseOptions(call.Options);
         return problem is not null
             ? call.RefuseAsync(problem)
             : LeaseRequests.ReadAsync(call, id);

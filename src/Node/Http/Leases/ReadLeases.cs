@@ -11,7 +11,7 @@ internal static class ReadLeases
     public static ValueTask AnswerAsync(Call call)
     {
         var (ids, start, limit) = (call.Query.Take("ids"), call.Query.Take("start"), call.Query.Take("limit"));
-        if ((call.Query.RefuseRest("ids", "start", "limit") ?? LeasePath.RefuseTerms(call.Options)) is { } problem)
+        if ((call.Query.RefuseRest("ids", "start", "limit") ?? LeasePath.RefuseOptions(call.Options)) is { } problem)
         {
             return call.RefuseAsync(problem);
         }

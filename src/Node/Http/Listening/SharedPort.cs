@@ -27,7 +27,7 @@ internal sealed class SharedPort(IReadOnlyCollection<Speech> apart, TimeProvider
     public IConnectionListener Start(IConnectionListener sockets)
     {
         _sockets = sockets;
-        _accepting = AcceptAsync(sockets);
+        _accepting = BackgroundTasks.WatchAsync("listener", OnFailure.EndNode, AcceptAsync(sockets));
         return new Side(this, sockets.EndPoint, _sides[Speech.Other].Reader);
     }
 
@@ -63,7 +63,7 @@ internal sealed class SharedPort(IReadOnlyCollection<Speech> apart, TimeProvider
             {
                 connection.Features.Set<IMemoryPoolFeature>(BlockPool.Instance);
                 Interlocked.Increment(ref _underWay);
-                _ = DealAsync(connection);
+                BackgroundTasks.Forget("new connection", OnFailure.Log, DealAsync(connection));
             }
         }
         catch (Exception failed)

@@ -22,7 +22,7 @@ internal static class LockRequest
         problem ??= owner is null ? null : LeaseChecks.CheckOwner(owner);
         unclear = LockRequests.BindGuards(call.Api, name, call.Query.TakeAll("guard"), call.Query.Take("guard-table"), out var guards);
         problem ??= unclear ?? call.Query.RefuseRest("ttl", "owner", "guard", "guard-table")
-            ?? LeasePath.RefuseTerms(options);
+            ?? LeasePath.RefuseOptions(options);
         if (problem is null && options.WaitParameter is not null && !options.IsForwarded)
         {
             // The wait is for the lock; what must be committed besides has its own time.

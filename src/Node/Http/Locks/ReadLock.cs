@@ -12,7 +12,7 @@ internal static class ReadLock
     public static ValueTask AnswerAsync(Call call)
     {
         var problem = LockPath.Read(call, out var name) ?? call.Query.RefuseRest()
-            ?? LeasePath.RefuseTerms(call.Options);
+            ?? LeasePath.RefuseOptions(call.Options);
         return problem is not null ? call.RefuseAsync(problem) : ReadPath.RunAsync(call, new LockLookup(name));
     }
 

@@ -20,7 +20,7 @@ internal static class ReadLocks
         problem = problem
             ?? (limit is null ? Problem.Malformed("limit", $"limit is a whole number from 1 to {MostAtOnce}") : null)
             ?? call.Query.RefuseRest(_parameters)
-            ?? LeasePath.RefuseTerms(call.Options);
+            ?? LeasePath.RefuseOptions(call.Options);
         return problem is not null ? call.RefuseAsync(problem) : ReadPath.RunAsync(call, new LockListing(prefix ?? [], start ?? [], (int)limit!.Value));
     }
 

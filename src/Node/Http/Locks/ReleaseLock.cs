@@ -13,7 +13,7 @@ internal static class ReleaseLock
     /// <summary>Answers the request.</summary>
     public static ValueTask AnswerAsync(Call call)
     {
-        var problem = Read(call, out var release) ?? LeasePath.RefuseTerms(call.Options);
+        var problem = Read(call, out var release) ?? LeasePath.RefuseOptions(call.Options);
         return problem is not null ? call.RefuseAsync(problem) : WritePath.RunAsync(call, new LockRelease(release), body: default);
     }
 

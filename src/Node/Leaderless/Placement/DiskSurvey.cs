@@ -60,7 +60,8 @@ internal sealed class DiskSurvey(CopyParts parts, CopyServer server)
                 if (member.Asking.IsCompleted && (isUrgent || member.AskedAt == 0 || Age(member.AskedAt) >= _every))
                 {
                     member.AskedAt = parts.Time.GetTimestamp();
-                    member.Asking = Task.Run(() => AskAsync(node, member));
+                    member.Asking = BackgroundTasks.WatchAsync(
+                        "disk survey", OnFailure.Log, Task.Run(() => AskAsync(node, member)));
                 }
             }
 

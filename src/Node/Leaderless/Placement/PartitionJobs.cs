@@ -61,7 +61,7 @@ internal sealed class PartitionJobs(CopyParts parts) : IAsyncDisposable
                 var work = Task.Run(() => RunAsync(kind, partition, ticket, sources));
                 _jobs[(kind, partition)] = new Job(ticket, parts.Time.GetTimestamp(), work);
                 _running.RemoveAll(task => task.IsCompleted);
-                _running.Add(work);
+                _running.Add(BackgroundTasks.WatchAsync("partition transfer", OnFailure.Log, work));
             }
 
             return CopyAnswer.Tell(default);

@@ -1,0 +1,108 @@
+using RaftCluster.Node.Consensus;
+
+namespace RaftCluster.Node;
+
+/// <summary>What follows an unexpected exception in background work, after it is logged and counted.</summary>
+internal enum OnFailure
+{
+    /// <summary>The process ends. This is the rule for consensus and the stores, whose state is then unknown.</summary>
+    EndNode,
+
+    /// <summary>The work runs again after a pause.</summary>
+    Restart,
+
+    /// <summary>Nothing more follows: the work's owner starts it again, or nothing depends on it.</summary>
+    Log,
+}
+
+/// <summary>
+/// Starts all work that no request awaits, so that none fails unseen. Like <see cref="FailStop"/> it belongs to the
+/// process. <see cref="TaskFailures"/> gets the exceptions.
+/// </summary>
+internal static class BackgroundTasks
+{
+    private static readonly TimeSpan _firstPause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _maximumPause = TimeSpan.FromSeconds(30);
+
+    /// <summary>Runs some work until it returns or is stopped. The work begins on the caller's thread.</summary>
+    /// <param name="name">Names the work in the log.</param>
+    /// <param name="onFailure">What follows an exception.</param>
+    /// <param name="work">The work, which gets <paramref name="stop"/>.</param>
+    /// <param name="stop">Ends the work, and any pause before a restart.</param>
+    /// <returns>A task that the owner awaits before it disposes of what the work uses.</returns>
+    public static async Task RunAsync(
+        string name, OnFailure onFailure, Func<CancellationToken, Task> work, CancellationToken stop)
+    {
+        var failures = TaskFailures.Current;
+        var pause = _firstPause;
+        do
+        {
+            var startedAt = failures.Time.GetTimestamp();
+            try
+            {
+                failures.Starting?.Invoke(name);
+                await work(stop).ConfigureAwait(false);
+                return;
+            }
+            catch (Exception ended) when (stop.IsCancellationRequested && IsShutdown(ended))
+            {
+                return;
+            }
+            catch (Exception failure)
+            {
+                if (failures.Report(name, onFailure, failure) != OnFailure.Restart)
+                {
+                    return;
+                }
+            }
+
+            if (failures.Time.GetElapsedTime(startedAt) > _maximumPause)
+            {
+                pause = _firstPause;
+            }
+
+            await Task.Delay(pause, failures.Time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            pause = pause * 2 < _maximumPause ? pause * 2 : _maximumPause;
+        }
+        while (!stop.IsCancellationRequested);
+    }
+
+    /// <summary>Starts a loop that restarts after a failure, and whose end nobody awaits.</summary>
+    public static void Start(string name, Func<CancellationToken, Task> work, CancellationToken stop) =>
+        _ = RunAsync(name, OnFailure.Restart, work, stop);
+
+    /// <summary>Reports the failure of work that runs once, and that its owner awaits only when it stops.</summary>
+    /// <param name="name">Names the work in the log.</param>
+    /// <param name="onFailure">What follows an exception; a task can't be restarted.</param>
+    /// <param name="task">The work. Its owner may cancel it, or dispose of what it uses, at any time.</param>
+    public static async Task WatchAsync(string name, OnFailure onFailure, Task task)
+    {
+        try
+        {
+            await task.ConfigureAwait(false);
+        }
+        catch (Exception ended) when (IsShutdown(ended))
+        {
+            // Its owner has closed.
+        }
+        catch (Exception failure)
+        {
+            Report(name, onFailure, failure);
+        }
+    }
+
+    /// <summary>Does as <see cref="WatchAsync"/> for work that nobody awaits.</summary>
+    public static void Forget(string name, OnFailure onFailure, Task task)
+    {
+        if (!task.IsCompletedSuccessfully)
+        {
+            _ = WatchAsync(name, onFailure, task);
+        }
+    }
+
+    /// <summary>Reports an exception that background work has caught by itself.</summary>
+    public static void Report(string name, OnFailure onFailure, Exception failure) =>
+        TaskFailures.Current.Report(name, onFailure, failure);
+
+    private static bool IsShutdown(Exception thrown) => thrown is OperationCanceledException or ObjectDisposedException;
+}

@@ -1,0 +1,70 @@
+using System.Runtime.InteropServices;
+using Microsoft.Win32.SafeHandles;
+
+namespace RaftCluster.Shared;
+
+/// <summary>
+/// Brings files to disk, and reports when that fails. The runtime's own calls return normally on Unix when fsync has
+/// failed, so a lint forbids them.
+/// </summary>
+internal static partial class FileSync
+{
+    private const int Interrupted = 4;
+
+    // On macOS fsync leaves the data in the drive's cache.
+    private const int FullSync = 51;
+
+    /// <summary>Brings a file or a folder to disk.</summary>
+    /// <param name="file">The open file.</param>
+    /// <param name="name">Names it in the exception.</param>
+    /// <exception cref="IOException">The disk failed. On Unix, <c>HResult</c> is the errno.</exception>
+    public static void Sync(SafeFileHandle file, string name)
+    {
+        var error = TrySync(file, dataOnly: false);
+        if (error != 0)
+        {
+            throw new IOException($"{name} can't be brought to disk: {Marshal.GetPInvokeErrorMessage(error)}", error);
+        }
+    }
+
+    /// <summary>Brings a file to disk.</summary>
+    /// <param name="file">The open file.</param>
+    /// <param name="dataOnly">Whether metadata that no read needs, such as the time of the change, may wait.</param>
+    /// <returns>The errno, or 0. Windows throws an <see cref="IOException"/> instead.</returns>
+    public static int TrySync(SafeFileHandle file, bool dataOnly)
+    {
+        if (OperatingSystem.IsWindows())
+        {
+            RandomAccess.FlushToDisk(file);
+            return 0;
+        }
+
+        int error;
+        do
+        {
+            error = Call(file, dataOnly) == -1 ? Marshal.GetLastPInvokeError() : 0;
+        }
+        while (error == Interrupted);
+
+        return error;
+    }
+
+    private static int Call(SafeFileHandle file, bool dataOnly)
+    {
+        if (!dataOnly)
+        {
+            return FSync(file);
+        }
+
+        return OperatingSystem.IsMacOS() ? FCntl(file, FullSync) : FDataSync(file);
+    }
+
+    [LibraryImport("libc", EntryPoint = "fsync", SetLastError = true)]
+    private static partial int FSync(SafeFileHandle file);
+
+    [LibraryImport("libc", EntryPoint = "fdatasync", SetLastError = true)]
+    private static partial int FDataSync(SafeFileHandle file);
+
+    [LibraryImport("libc", EntryPoint = "fcntl", SetLastError = true)]
+    private static partial int FCntl(SafeFileHandle file, int command);
+}

@@ -1,0 +1,134 @@
+using RaftCluster.Node;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Writes;
+using RaftCluster.Node.Consistency;
+using RaftCluster.StateMachine.Storage;
+using RaftCluster.Tests.EndToEnd.Cluster;
+using RaftCluster.Tests.Node.Consensus.StockDefects.Scripted;
+using RaftCluster.Tests.Node.Http;
+using RaftCluster.Tests.StateMachine;
+
+namespace RaftCluster.Tests.Node;
+
+public sealed class BackgroundTasksTests
+{
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task Failed_loop_is_logged_counted_and_restarted()
+    {
+        using var tasks = new TestTasks();
+        tasks.Inject("loop");
+
+        await BackgroundTasks.RunAsync("loop", OnFailure.Restart, _ => Task.CompletedTask, Cancellation);
+
+        Assert.Equal(2, tasks.Starts["loop"]);
+        Assert.Equal(1, tasks.Owner.Count);
+        Assert.Equal(["the background task 'loop' failed, and it restarts after a pause: injected"], tasks.Failures);
+        Assert.Empty(tasks.Stops);
+    }
+
+    [Fact]
+    public async Task Stop_is_no_failure_but_another_cancellation_is()
+    {
+        using var tasks = new TestTasks();
+        var stopped = new CancellationToken(canceled: true);
+
+        await BackgroundTasks.RunAsync("stopped", OnFailure.EndNode, Task.FromCanceled, stopped);
+        await BackgroundTasks.RunAsync("timed out", OnFailure.EndNode, _ => Task.FromCanceled(stopped), Cancellation);
+
+        Assert.Contains("'timed out'", Assert.Single(tasks.Stops).Why, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Failed_storage_ends_the_node_whatever_the_task_declares()
+    {
+        using var tasks = new TestTasks();
+        var full = new StorageException("rows", StorageFault.DiskFull, "no space");
+
+        await BackgroundTasks.RunAsync("loop", OnFailure.Restart, _ => Task.FromException(full), Cancellation);
+
+        Assert.Equal(ExitCode.DiskFull, Assert.Single(tasks.Stops).Code);
+        Assert.Equal(1, tasks.Starts["loop"]);
+    }
+
+    [Fact]
+    public async Task Work_of_a_leader_restarts_within_its_term()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        using var tasks = new TestTasks();
+        using var stop = new CancellationTokenSource();
+        var terms = new List<long>();
+
+        await WhileLeading.RunAsync("work", node.Consensus, Serve, failed => Assert.Fail(failed.Message), stop.Token);
+
+        Assert.Equal([terms[0], terms[0]], terms);
+        Assert.Single(tasks.Failures);
+
+        Task Serve(long term, CancellationToken over)
+        {
+            terms.Add(term);
+            return terms.Count == 1 ? throw new InsufficientMemoryException() : stop.CancelAsync();
+        }
+    }
+
+    [Fact]
+    public async Task Each_loop_of_a_node_restarts_or_ends_it_and_leases_still_end()
+    {
+        using var tasks = new TestTasks { InjectsAll = true };
+        await using var node = await TestNode.LeaderAsync();
+        string[] restarted = ["leases", "subscriptions", "sites", "freshness"];
+
+        await Eventually.HoldsAsync(
+            "the loops restart", () => restarted.All(name => tasks.Starts.GetValueOrDefault(name) >= 2));
+        var lease = (await node.SendAsync("POST", "/v1/leases", """{"ttl":"1s"}""")).Json.GetProperty("id");
+        await Eventually.HoldsAsync(
+            "the lease ends", TimeSpan.Zero, async () => (await node.GetAsync($"/v1/leases/{lease}")).Status == 404);
+
+        Assert.Contains("'change feed'", Assert.Single(tasks.Stops).Why, StringComparison.Ordinal);
+        await Eventually.HoldsAsync("each failure is logged", () => tasks.Starts.Keys.All(
+            name => tasks.Failures.Any(line => line.Contains($"'{name}'", StringComparison.Ordinal))));
+    }
+
+    [Fact]
+    public async Task Each_loop_of_consensus_ends_the_node()
+    {
+        using var tasks = new TestTasks { InjectsAll = true };
+
+        await using var cluster = await ScriptedCluster.LeadAsync(3);
+
+        Assert.Contains("membership", tasks.Starts.Keys);
+        Assert.Equal(tasks.Starts.Count, tasks.Stops.Count(stop => stop.Code == ExitCode.Internal));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Proposer_that_fails_with_its_slot_taken_ends_the_node(bool whileJudging)
+    {
+        await using var cluster = await ScriptedCluster.LeadAsync(3);
+        using var tasks = new TestTasks();
+        using var rows = new ModelStore();
+        using var giveUp = new CancellationTokenSource();
+        var members = TestNode.Members(1);
+        var proposer = new Proposer(
+            cluster.Raft,
+            log: null!,
+            leaderTerm: () => throw new InsufficientMemoryException(),
+            isApplied: () => whileJudging ? throw new InsufficientMemoryException() : true,
+            cluster.Core.Versions,
+            matches: null!,
+            new ConsensusOptions { Self = members[0], Members = members, ClusterId = 1 },
+            TimeProvider.System)
+        {
+            Room = whileJudging ? new EntryRoom("n1", rows, _ => null!, static () => null) : null,
+        };
+
+        var write = proposer.ProposeAsync(Consensus.TestCluster.Put("a", "1"), Durability.Quorum, giveUp.Token);
+        await Eventually.HoldsAsync("the node ends", () => !tasks.Stops.IsEmpty);
+        await giveUp.CancelAsync();
+
+        Assert.IsNotType<Proposal.Done>(await write);
+        Assert.Contains("'proposer'", Assert.Single(tasks.Stops).Why, StringComparison.Ordinal);
+    }
+}
