@@ -43,6 +43,12 @@ public static class EntryFormats
     /// <summary>The oldest format whose readers know that a token may have an end date.</summary>
     public const byte OfTokenExpiry = 5;
 
+    /// <summary>The oldest format whose readers accept <c>:</c> and <c>@</c> in the names of tokens.</summary>
+    public const byte OfTokenNames = 6;
+
+    /// <summary>The oldest format whose readers know a lease that names its maker's token.</summary>
+    public const byte OfLeaseMakers = 6;
+
     /// <summary>The oldest format whose readers know that a table's rows may be on some of the members.</summary>
     public const byte OfPlacement = 5;
 

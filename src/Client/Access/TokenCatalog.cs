@@ -62,7 +62,7 @@ public sealed class TokenCatalog
     /// Makes a token, or another one under its name, which ends the one before. Its secret is made here, and a hash of it is all that is
     /// sent: nobody can tell it again.
     /// </summary>
-    /// <param name="name">Its name: 1 to 64 letters, digits, <c>-</c>, <c>_</c> or <c>.</c>.</param>
+    /// <param name="name">Its name: 1 to 64 letters, digits, or characters of <c>-_.:@</c>.</param>
     /// <param name="role">What it may do.</param>
     /// <param name="on">The rows that it is limited to, when it may read or write; null for all.</param>
     /// <param name="cancellation">Gives up.</param>

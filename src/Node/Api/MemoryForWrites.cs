@@ -1,5 +1,6 @@
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Leases;
 using RaftCluster.StateMachine;
 
@@ -42,6 +43,19 @@ internal sealed class MemoryForWrites
                 ProblemCode.TooLarge,
                 $"the keys that would be removed in one revision need more than {ByteSize.Show(Most)} of memory; "
                 + "nothing was done: delete a smaller range at a time, or put further rows on another lease");
+    }
+
+    /// <summary>Does as <see cref="Refuse"/> among the long reads, since it walks the ranges that are removed.</summary>
+    public async ValueTask<Problem?> RefuseRemovalAsync(
+        NodeServices node, ReadOnlyMemory<byte> transaction, CancellationToken cancellation)
+    {
+        var pace = new Pace(node.LongReads);
+        await pace.GoOnAsync(CancellationToken.None);
+        var problem = cancellation.IsCancellationRequested
+            ? WorkForWrites.Busy
+            : Refuse(node, transaction.Span, mayRemove: true);
+        await pace.EndAsync();
+        return problem;
     }
 
     /// <summary>

@@ -90,6 +90,12 @@ internal class NodeServices
 
     public MemoryForWrites MemoryForWrites { get; } = new();
 
+    public WriteTurns WriteTurns { get; } = new();
+
+    public LeaseScopes LeaseScopes { get; } = new();
+
+    public Passwords Passwords { get; } = new();
+
     /// <summary>The links to other clusters; null before there are any.</summary>
     public SiteKeeper? Sites { get; set; }
 

@@ -62,9 +62,16 @@ internal static class Proposals
             }
 
             var (transaction, mayRemove) = (plan.Transaction, change.RemovesMany || change.PutsOnLease);
-            if (!change.FreesHistory
-                && (node.MemoryForWrites.Refuse(node, transaction.Span, mayRemove)
-                    ?? RoomForWrites.Refuse(node, transaction.Span)) is { } full)
+            Problem? full = null;
+            if (!change.FreesHistory)
+            {
+                full = change.RemovesMany && !held
+                    ? await node.MemoryForWrites.RefuseRemovalAsync(node, transaction, deadline.Token)
+                    : node.MemoryForWrites.Refuse(node, transaction.Span, mayRemove);
+                full ??= RoomForWrites.Refuse(node, transaction.Span);
+            }
+
+            if (full is not null)
             {
                 // What was done under its key before is still told.
                 return (key is null ? null : await CatchUpAsync(request, key, deadline)) ?? new Decision(null, full);
@@ -74,8 +81,7 @@ internal static class Proposals
             var proposal = !held && change.RemovesMany
                 && node.MemoryForWrites.IsLarge(node.Store, transaction.Span)
                 ? await node.MemoryForWrites.ProposeInTurnAsync(node, transaction, key, options, deadline.Token)
-                : await node.Consensus.ProposeAsync(
-                    Frame(key, options, transaction), options.Durability, deadline.Token, held);
+                : await ProposeAsync(request, change, Frame(key, options, transaction), held, deadline.Token);
             if (proposal is Proposal.TooNew && change.TryOlder())
             {
                 held = false;
@@ -135,6 +141,13 @@ internal static class Proposals
             ? new Decision(null, new Problem(ProblemCode.NoLeader, "no leader could be confirmed in time; nothing was done") { Retryable = true })
             : new Decision(new Proposal.NotLeader(), null);
     }
+
+    /// <summary>A batch has taken one turn for all its items.</summary>
+    private static ValueTask<Proposal> ProposeAsync(
+        RequestContext request, Change change, ReadOnlyMemory<byte> framed, bool held, CancellationToken cancellation) =>
+        change is BatchItem
+            ? request.Node.Consensus.ProposeAsync(framed, request.Options.Durability, cancellation, held)
+            : request.Node.WriteTurns.ProposeAsync(request, framed, cancellation);
 
     private static bool IsTableChanged(Proposal proposal) =>
         proposal is Proposal.Done { Outcome: Outcome.Failed { Kind: FailureKind.TableChanged } };

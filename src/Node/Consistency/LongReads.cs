@@ -99,6 +99,9 @@ internal sealed class Pace(LongReads threads)
     /// <summary>How long a turn on a thread of its own is, when others wait.</summary>
     private const long Turn = 5;
 
+    /// <summary>How much longer a turn lasts while nobody waits. Between turns a read notices that its client is gone.</summary>
+    private const long Overtime = 50;
+
     private const int RowsBetweenLooks = 16;
 
     private long _end = Environment.TickCount64 + FirstTurn;
@@ -111,7 +114,8 @@ internal sealed class Pace(LongReads threads)
     public bool IsOver => ++_rows % RowsBetweenLooks == 0 && IsLate;
 
     /// <summary>As <see cref="IsOver"/>, after a step that may have taken long by itself.</summary>
-    public bool IsLate => Environment.TickCount64 > _end && (!IsLong || threads.AnyWaits);
+    public bool IsLate => Environment.TickCount64 - _end is > 0 and var late
+        && (!IsLong || threads.AnyWaits || late > Overtime);
 
     /// <summary>Goes on when it is this read's turn again.</summary>
     /// <param name="aborted">Cancelled when nobody waits for it any more.</param>

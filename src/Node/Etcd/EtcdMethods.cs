@@ -111,8 +111,8 @@ internal sealed class EtcdMethods
 
     private void AddHealth(HealthService service)
     {
-        AddOpen("grpc.health.v1.Health/Check", null, HealthCheckRequest.Parser, service.CheckAsync);
-        Add("grpc.health.v1.Health/Watch", null, new StreamMethod(service.WatchAsync) { IsOpen = true });
+        Add("grpc.health.v1.Health/Check", null, HealthCheckRequest.Parser, service.CheckAsync);
+        Add("grpc.health.v1.Health/Watch", null, new StreamMethod(service.WatchAsync));
     }
 
     private void AddCluster(ClusterService service)
@@ -127,8 +127,8 @@ internal sealed class EtcdMethods
 
     private void AddUsers(AuthService service, UserService users)
     {
-        AddOpen("Auth/Authenticate", "auth/authenticate", AuthenticateRequest.Parser, service.AuthenticateAsync);
-        AddOpen("Auth/AuthStatus", "auth/status", AuthStatusRequest.Parser, service.StatusAsync);
+        Add("Auth/Authenticate", "auth/authenticate", AuthenticateRequest.Parser, service.AuthenticateAsync);
+        Add("Auth/AuthStatus", "auth/status", AuthStatusRequest.Parser, service.StatusAsync);
         Add("Auth/AuthEnable", "auth/enable", AuthEnableRequest.Parser, users.EnableAsync);
         Add("Auth/AuthDisable", "auth/disable", AuthDisableRequest.Parser, users.DisableAsync);
         Add("Auth/UserGet", "auth/user/get", AuthUserGetRequest.Parser, users.GetAsync);
@@ -193,7 +193,7 @@ internal sealed class EtcdMethods
         }
     }
 
-    private void Add<T>(string grpc, string json, MessageParser<T> parser, Func<EtcdCall, T, ValueTask<Reply>> answer)
+    private void Add<T>(string grpc, string? json, MessageParser<T> parser, Func<EtcdCall, T, ValueTask<Reply>> answer)
         where T : class, IMessage<T> =>
         Add(grpc, json, new UnaryMethod<T>(parser, answer));
 
@@ -215,13 +215,10 @@ internal sealed class EtcdMethods
         AddWrite(new(grpc, answers), json, parser,
             (call, request) => LeaderCalls.AnswerAsync(call, () => answer(call, request)));
 
-    private void AddOpen<T>(string grpc, string? json, MessageParser<T> parser, Func<EtcdCall, T, ValueTask<Reply>> answer)
-        where T : class, IMessage<T> =>
-        Add(grpc, json, new UnaryMethod<T>(parser, answer) { IsOpen = true });
-
     private void Add(string grpc, string? json, EtcdMethod method)
     {
         (method.Name, method.Number) = (grpc[(grpc.LastIndexOf('.') + 1)..], _byGrpc.Count + 1);
+        method.Needs = EtcdPermissions.Of(method.Name);
         method.ShowsUse = EtcdUse.IsShownBy(method.Name);
         _byGrpc.Add(grpc.Contains('.', StringComparison.Ordinal) ? $"/{grpc}" : $"/etcdserverpb.{grpc}", method);
         if (json is not null)

@@ -3,6 +3,8 @@ using RaftCluster.Node.Etcd.Access;
 using RaftCluster.Node.Etcd.Upkeep;
 using RaftCluster.Node.Etcd.Wire;
 using RaftCluster.Node.Http;
+using RaftCluster.Node.Http.Access;
+using RaftCluster.Node.Http.Documents;
 using RaftCluster.Node.Rpc;
 
 namespace RaftCluster.Node.Etcd;
@@ -72,6 +74,12 @@ internal sealed class EtcdServer(Http.HttpServices api)
     private async ValueTask AnswerJsonAsync(Call call, string name)
     {
         var method = _methods.Json.GetValueOrDefault(name);
+        if (method is { IsStream: true } && EditorSocket.Recognize(call.Http))
+        {
+            await AnswerSocketAsync(call, method);
+            return;
+        }
+
         var stream = new JsonStream(call.Http, api.Bodies, method?.IsStream == true, _longest);
         if (method is null || !HttpMethods.IsPost(call.Method))
         {
@@ -91,6 +99,29 @@ internal sealed class EtcdServer(Http.HttpServices api)
         {
             stream.Refuse(reply.Status);
         }
+    }
+
+    private async ValueTask AnswerSocketAsync(Call call, EtcdMethod method)
+    {
+        if (BrowserGuard.RefuseSocket(call.Request, api.Options.HttpHosts) is { } foreign)
+        {
+            await call.RefuseAsync(foreign);
+            return;
+        }
+
+        await using var stream = await SocketStream.AcceptAsync(call, _longest / 3 * 4);
+        var status = EtcdStatus.Ok;
+        try
+        {
+            status = (await AnswerAsync(call, method, stream)).Status;
+            call.Etcd = (method, status.Code);
+        }
+        catch (OperationCanceledException) when (call.Aborted.IsCancellationRequested)
+        {
+            // The client has closed the socket.
+        }
+
+        await stream.CloseAsync(status);
     }
 
     /// <summary>
@@ -147,6 +178,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
         if (!method.IsOpen)
         {
             (http.Caller, var refusal) = await _access.AdmitAsync(shown);
+            refusal ??= http.Caller is { } caller ? EtcdRefusals.OfAny(Permissions.Check(caller, method.Needs)) : null;
             if (refusal is not null)
             {
                 await new EtcdAudit(http).RefuseAsync(method, refusal);

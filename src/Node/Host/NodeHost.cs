@@ -157,6 +157,7 @@ internal sealed partial class NodeHost(
                 space, diagnosis, audit, connections, leaderless);
             await consensus.StartAsync();
             leases.Start();
+            await using var tokens = new TokenSweep(api.Node);
             await using var retention = new HistoryRetention(
                 new RetentionPolicy(options.KeepHistory, options.KeepRevisions) { SiteBacklog = options.SiteBacklog },
                 options.SweepRate,

@@ -116,6 +116,7 @@ internal sealed class Call(HttpContext http, HttpServices api, RequestTarget tar
     public bool OnlyReads { get; set; }
 
     public override bool MayChange => IsWrite && !OnlyReads;
+    public override bool IsStillAdmitted => Route?.StillAdmits(this) != false;
 
     public override ValueTask AnswerAsync(Result result) => ResultAnswers.ShowAsync(this, result);
 

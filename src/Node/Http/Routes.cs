@@ -34,60 +34,74 @@ internal static class Routes
         Get(ReadRow.AnswerAsync, RowSpec.Get),
         Put(WriteRow.PutAsync, RowSpec.Put),
         Delete(WriteRow.DeleteAsync, RowSpec.Delete))
-    { IsOfRows = true, ToRead = Right.Read, ToWrite = Right.Write, Limit = EarlyRefusal.OfRow };
+    { IsOfRows = true, ToRead = Permissions.Read, ToWrite = Permissions.Write, Limit = EarlyRefusal.OfRow };
 
     private static readonly Route _rows = new(
         "/v1/kv", Get(ReadRange.AnswerAsync, RangeSpec.Get), Delete(DeleteRange.AnswerAsync, RangeSpec.Delete))
-    { IsOfRows = true, ToRead = Right.Read, ToWrite = Right.Write, Limit = EarlyRefusal.OfRows };
+    { IsOfRows = true, ToRead = Permissions.Read, ToWrite = Permissions.Write, Limit = EarlyRefusal.OfRows };
 
     private static readonly Route _table = new(
         "/v1/tables/{table}",
         Get(ReadTable.AnswerAsync, TableSpec.Get),
         Put(Audited.As("table.define", WriteTable.PutAsync), TableSpec.Put),
         Delete(Audited.As("table.drop", WriteTable.DeleteAsync), TableSpec.Delete))
-    { ToRead = Right.Read, Limit = EarlyRefusal.OfTable };
+    { ToRead = Permissions.Read, Limit = EarlyRefusal.OfTable };
 
     private static readonly Route _tableRows = new(
         "/v1/tables/{table}/rows",
         Get(ServedBy.Table(ReadRange.AnswerAsync, CopiedRows.GetAsync), RangeSpec.GetInTable),
         Post(ServedBy.Table(WriteRow.PostAsync, CopiedRows.PostAsync), RowSpec.PostInTable),
         Delete(ServedBy.Table(DeleteRange.AnswerAsync, CopiedRows.DeleteAsync), RangeSpec.DeleteInTable))
-    { IsOfCopies = true, ForSites = SiteAccess.OfRows, IsOfRows = true, ToRead = Right.Read, ToWrite = Right.Write, Limit = EarlyRefusal.OfRows };
+    {
+        IsOfCopies = true,
+        ForSites = SiteAccess.OfRows,
+        IsOfRows = true,
+        ToRead = Permissions.Read,
+        ToWrite = Permissions.Write,
+        Limit = EarlyRefusal.OfRows,
+    };
 
     private static readonly Route _tableRow = new(
         "/v1/tables/{table}/rows/{key}",
         Get(ServedBy.Table(ReadRow.AnswerAsync, CopiedRow.GetAsync), RowSpec.GetInTable),
         Put(ServedBy.Table(WriteRow.PutAsync, CopiedRow.PutAsync), RowSpec.PutInTable),
         Patch(ServedBy.Table(WriteRow.PatchAsync, CopiedRow.PatchAsync), RowSpec.PatchInTable), Delete(ServedBy.Table(WriteRow.DeleteAsync, CopiedRow.DeleteAsync), RowSpec.DeleteInTable))
-    { IsOfCopies = true, ForSites = SiteAccess.OfRows, IsOfRows = true, ToRead = Right.Read, ToWrite = Right.Write, Limit = EarlyRefusal.OfRow };
+    {
+        IsOfCopies = true,
+        ForSites = SiteAccess.OfRows,
+        IsOfRows = true,
+        ToRead = Permissions.Read,
+        ToWrite = Permissions.Write,
+        Limit = EarlyRefusal.OfRow,
+    };
 
     private static readonly Route _tableCopies = new(
         "/v1/tables/{table}/copies",
         Get(TableCopies.GetAsync, CopySpec.Get),
         Post(Audited.As("table.compare", TableCopies.PostAsync), CopySpec.Compare))
-    { ToRead = Right.Read };
+    { ToRead = Permissions.Read };
 
     private static readonly Route _tablePlacement = new(
         "/v1/tables/{table}/placement", Get(TablePlacement.GetAsync, CopySpec.GetPlacement))
-    { ToRead = Right.Read };
+    { ToRead = Permissions.Read };
 
     private static readonly Route _tableHolders = new(
         "/v1/tables/{table}/holders/{key}", Get(TablePlacement.GetHoldersAsync, CopySpec.GetHolders))
-    { ToRead = Right.Read };
+    { ToRead = Permissions.Read };
 
     private static readonly Route _lease = new(
         "/v1/leases/{id}",
         Get(ReadLease.AnswerAsync, LeaseSpec.Get),
         Put(KeepLease.AnswerAsync, LeaseSpec.Keep),
         Delete(EndLease.AnswerAsync, LeaseSpec.End))
-    { ToRead = Right.Read, ToWrite = Right.Write, Limit = EarlyRefusal.OfLease };
+    { ToRead = Permissions.Read, ToWrite = Permissions.Write, Limit = EarlyRefusal.OfNone };
 
     private static readonly Route _lock = new(
         "/v1/locks/{name}",
         Get(ReadLock.AnswerAsync, LockSpec.Get),
         Put(AcquireLock.AnswerAsync, LockSpec.Acquire),
         Delete(ReleaseLock.AnswerAsync, LockSpec.Release))
-    { ToRead = Right.Read, ToWrite = Right.Write, Limit = EarlyRefusal.OfLock };
+    { ToRead = Permissions.Read, ToWrite = Permissions.Write, Limit = EarlyRefusal.OfLock };
 
     private static readonly Route _token = new(
         "/v1/tokens/{name}",
@@ -113,42 +127,57 @@ internal static class Routes
 
     /// <summary>The change feed: its answers have no end.</summary>
     public static Route Changes { get; } = new("/v1/changes", Get(ReadChanges.AnswerAsync, FeedSpec.Follow))
-    { ToRead = Right.Read, Limit = EarlyRefusal.OfFeed };
+    { ToRead = Permissions.Read, Limit = EarlyRefusal.OfFeed };
 
     /// <summary>A document's WebSocket: it has no end either.</summary>
     public static Route Document { get; } = new(
         "/v1/documents/{table}/{name}", GetWithoutHead(OpenDocument.AnswerAsync, DocumentSpec.Open))
-    { ToRead = Right.Read, Limit = EarlyRefusal.OfTable };
+    { ToRead = Permissions.Read, Limit = EarlyRefusal.OfTable };
 
-    private static readonly Route _console = new("/ui/{file}", Get(ConsoleFile.AnswerAsync, ConsoleSpec.GetFile)) { ToRead = Right.None };
+    private static readonly Route _console = new("/ui/{file}", Get(ConsoleFile.AnswerAsync, ConsoleSpec.GetFile))
+    { ToRead = Permissions.Public };
 
-    private static readonly Route _problem = new("/problems/{code}", Get(ProblemPage.AnswerAsync, ProblemSpec.Get)) { ToRead = Right.None };
+    private static readonly Route _problem = new("/problems/{code}", Get(ProblemPage.AnswerAsync, ProblemSpec.Get))
+    { ToRead = Permissions.Public };
 
     private static readonly Route[] _fixed =
     [
         Changes,
         new("/v1/snapshot", GetWithoutHead(Audited.As("backup", SendBackup.AnswerAsync), HistorySpec.BackUp)),
         new("/v1/compact", Post(Audited.As("compact", CompactHistory.AnswerAsync), HistorySpec.Compact)),
-        new("/v1/conflicts", Get(ConflictList.AnswerAsync, ConflictSpec.List)) { ToRead = Right.Read, Limit = ConflictList.Limit },
-        new("/v1/tables", Get(ReadTables.AnswerAsync, TableSpec.List)) { ToRead = Right.Read },
+        new("/v1/conflicts", Get(ConflictList.AnswerAsync, ConflictSpec.List))
+        { ToRead = Permissions.Read, Limit = ConflictList.Limit },
+        new("/v1/tables", Get(ReadTables.AnswerAsync, TableSpec.List)) { ToRead = Permissions.Read },
         new("/v1/txn", Post(Transact.AnswerAsync, TransactionSpec.Post))
-        { ForSites = SiteAccess.OfTransactions, IsOfRows = true, ToWrite = Right.Read, Limit = EarlyRefusal.OfNone },
+        {
+            ForSites = SiteAccess.OfTransactions,
+            IsOfRows = true,
+            ToWrite = Permissions.Read,
+            Limit = EarlyRefusal.OfNone,
+        },
         new("/v1/batch", Post(PostBatch.AnswerAsync, BatchSpec.Post))
-        { ForSites = SiteAccess.OfTransactions, IsOfRows = true, ToWrite = Right.Write, Limit = EarlyRefusal.OfNone },
+        {
+            ForSites = SiteAccess.OfTransactions,
+            IsOfRows = true,
+            ToWrite = Permissions.Write,
+            Limit = EarlyRefusal.OfNone,
+        },
         new("/v1/uploads", Post(PostUpload.AnswerAsync, UploadSpec.Post))
-        { IsOfRows = true, ToWrite = Right.Write, Limit = EarlyRefusal.OfNone },
-        new("/v1/sites", Get(SiteList.AnswerAsync, SiteSpec.List)) { ToRead = Right.Monitor },
+        { IsOfRows = true, ToWrite = Permissions.Write, Limit = EarlyRefusal.OfNone },
+        new("/v1/sites", Get(SiteList.AnswerAsync, SiteSpec.List)) { ToRead = Permissions.SeeCluster },
         new("/v1/tokens", Get(ReadTokens.AnswerAsync, TokenSpec.List)),
         new("/v1/leases", Get(ReadLeases.AnswerAsync, LeaseSpec.List), Post(GrantLease.AnswerAsync, LeaseSpec.Grant))
-        { ToRead = Right.Read, ToWrite = Right.Write, Limit = EarlyRefusal.OfNone },
-        new("/v1/locks", Get(ReadLocks.AnswerAsync, LockSpec.List)) { ToRead = Right.Read, Limit = EarlyRefusal.OfLocks },
-        new("/v1/cluster", Get(ClusterView.AnswerAsync, ClusterSpec.Get)) { ToRead = Right.Monitor },
-        new("/v1/cluster/nodes", Get(ClusterSurvey.AnswerAsync, ClusterSpec.Survey)) { ToRead = Right.Monitor },
+        { ToRead = Permissions.Read, ToWrite = Permissions.Write, Limit = EarlyRefusal.OfNone },
+        new("/v1/locks", Get(ReadLocks.AnswerAsync, LockSpec.List))
+        { ToRead = Permissions.Read, Limit = EarlyRefusal.OfLocks },
+        new("/v1/cluster", Get(ClusterView.AnswerAsync, ClusterSpec.Get)) { ToRead = Permissions.SeeCluster },
+        new("/v1/cluster/nodes", Get(ClusterSurvey.AnswerAsync, ClusterSpec.Survey))
+        { ToRead = Permissions.SeeCluster },
         new(
             "/v1/members",
             Get(ChangeMembers.ShowAsync, MemberSpec.List),
             Post(Audited.As("member.add", ChangeMembers.AddAsync), MemberSpec.Add))
-        { ToRead = Right.Monitor },
+        { ToRead = Permissions.SeeCluster },
         new("/v1/placement", Put(Audited.As("placement.pause", TablePlacement.PutAsync), CopySpec.Pause)),
         new("/v1/placement/rows", Post(Audited.As("backup.load", TablePlacement.LoadAsync), CopySpec.Load)),
         new("/v1/cluster/leader", Post(Audited.As("leader.transfer", LeaderTransfer.AnswerAsync), ClusterSpec.Transfer)),
@@ -158,13 +187,13 @@ internal static class Routes
         new(
             "/v1/cluster/upgrade",
             Post(Audited.As("upgrade.finish", ChangeMembers.FinishUpgradeAsync), MemberSpec.FinishUpgrade)),
-        new("/v1/node", Get(NodeView.AnswerAsync, NodeSpec.Get)) { ToRead = Right.Monitor },
-        new("/v1/node/log", Get(NodeView.AnswerLogAsync, NodeSpec.GetLog)) { ToRead = Right.Monitor },
-        new("/livez", Get(HealthPages.AnswerLiveAsync, NodeSpec.GetLive)) { ToRead = Right.None },
-        new("/readyz", Get(HealthPages.AnswerReadyAsync, NodeSpec.GetReady)) { ToRead = Right.None },
-        new("/metrics", Get(MetricsPage.AnswerAsync, NodeSpec.GetMetrics)) { ToRead = Right.Monitor },
-        new("/ui", Get(ConsoleFile.AnswerAsync, ConsoleSpec.GetPage)) { ToRead = Right.None },
-        new("/openapi.json", Get(OpenApiPage.AnswerAsync, OpenApiPage.Describe)) { ToRead = Right.None },
+        new("/v1/node", Get(NodeView.AnswerAsync, NodeSpec.Get)) { ToRead = Permissions.SeeCluster },
+        new("/v1/node/log", Get(NodeView.AnswerLogAsync, NodeSpec.GetLog)) { ToRead = Permissions.SeeCluster },
+        new("/livez", Get(HealthPages.AnswerLiveAsync, NodeSpec.GetLive)) { ToRead = Permissions.Public },
+        new("/readyz", Get(HealthPages.AnswerReadyAsync, NodeSpec.GetReady)) { ToRead = Permissions.Public },
+        new("/metrics", Get(MetricsPage.AnswerAsync, NodeSpec.GetMetrics)) { ToRead = Permissions.SeeCluster },
+        new("/ui", Get(ConsoleFile.AnswerAsync, ConsoleSpec.GetPage)) { ToRead = Permissions.Public },
+        new("/openapi.json", Get(OpenApiPage.AnswerAsync, OpenApiPage.Describe)) { ToRead = Permissions.Public },
     ];
 
     public static IEnumerable<Route> All =>

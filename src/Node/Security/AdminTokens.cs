@@ -20,14 +20,23 @@ internal sealed partial class AdminTokens
     /// <summary>Reads the file, and reads it again when it changes.</summary>
     /// <param name="file">The file.</param>
     /// <param name="time">The clock.</param>
-    /// <param name="log">Told when what it holds can't be used: what was there before is used on then.</param>
+    /// <param name="log">Told when a later content can't be used. A token that it does not have is withdrawn even so.</param>
     /// <exception cref="InvalidDataException">It holds something else.</exception>
     /// <exception cref="IOException">It can't be read.</exception>
     /// <exception cref="UnauthorizedAccessException">It may not be read.</exception>
     public static AdminTokens Open(string file, TimeProvider time, ILogger log)
     {
-        Set? last = null;
-        return new(new WatchedFiles<Set>([file], contents => last = Set.Read(file, contents[0], last, log), time, log));
+        var isFirst = true;
+        var files = new WatchedFiles<Set>([file], contents => Set.Read(file, contents[0], isFirst, log), time, log)
+        {
+            Fallback = why =>
+            {
+                LogWithdrawn(log, why);
+                return Set.None;
+            },
+        };
+        isFirst = false;
+        return new AdminTokens(files);
     }
 
     /// <summary>What this node shows to the others.</summary>
@@ -46,51 +55,58 @@ internal sealed partial class AdminTokens
         return has;
     }
 
-    [LoggerMessage(
-        1806, LogLevel.Warning, "line {Line} of {File} counts as a token, whole: only # begins a comment")]
-    private static partial void LogNoComment(ILogger log, int line, string file);
+    [LoggerMessage(1806, LogLevel.Warning, "{Reason}; that line is skipped")]
+    private static partial void LogSkipped(ILogger log, string reason);
 
     [LoggerMessage(
-        1807, LogLevel.Warning, "{File} has only comments: its tokens are withdrawn, and other nodes refuse this one")]
-    private static partial void LogWithdrawn(ILogger log, string file);
+        1807, LogLevel.Warning, "the administrators' tokens are withdrawn, and other nodes refuse this one: {Reason}")]
+    private static partial void LogWithdrawn(ILogger log, string reason);
 
     private sealed record Set(string First, byte[][] Hashes)
     {
-        public static Set Read(string file, byte[] content, Set? before, ILogger log)
+        public static Set None { get; } = new("withdrawn", []);
+
+        /// <summary>A wrong line fails a start. Later it is skipped, so that the other lines' changes take effect.</summary>
+        public static Set Read(string file, byte[] content, bool isFirst, ILogger log)
         {
             var text = TextFile.Decode(content);
-            var lines = TokenLines.Of(text).ToList();
-            if (lines.Count == 0 && before is not null && text.Contains('#', StringComparison.Ordinal))
+            var tokens = new List<string>();
+            foreach (var (number, token) in TokenLines.Of(text))
             {
-                // Somebody has put # before the last token. Keeping the old ones would let that token in.
-                LogWithdrawn(log, file);
-                return new Set("withdrawn", []);
-            }
+                if (token.Length >= ShortestLength && !token.AsSpan().ContainsAnyExceptInRange('!', '~'))
+                {
+                    tokens.Add(token);
+                    continue;
+                }
 
-            if (lines.Count == 0)
-            {
-                throw new InvalidDataException($"{file} holds no token: one a line is expected, as 'openssl rand -hex 32' makes them");
-            }
-
-            foreach (var (number, token) in lines)
-            {
                 // Never what it is: the message goes to a log.
-                if (token.Length < ShortestLength || token.AsSpan().ContainsAnyExceptInRange('!', '~'))
+                var wrong = $"{file} holds no token in line {number}: {ShortestLength} characters or more of ASCII are "
+                    + "expected, without spaces. A comment begins with #";
+                if (isFirst)
                 {
-                    throw new InvalidDataException(
-                        $"{file} holds no token in line {number}: {ShortestLength} characters or more of ASCII are "
-                        + "expected, without spaces. A comment begins with #");
+                    throw new InvalidDataException(wrong);
                 }
 
-                // A random token may begin so too.
-                if (token is [';', ..] or ['/', '/', ..] or ['-', '-', ..])
-                {
-                    LogNoComment(log, number, file);
-                }
+                LogSkipped(log, wrong);
             }
 
-            return new Set(
-                lines[0].Text, [.. lines.Select(line => SHA256.HashData(Encoding.UTF8.GetBytes(line.Text)))]);
+            return tokens.Count > 0
+                ? new Set(tokens[0], [.. tokens.Select(token => SHA256.HashData(Encoding.UTF8.GetBytes(token)))])
+                : throw new InvalidDataException(
+                    $"{file} holds no token: one a line is expected, as 'openssl rand -hex 32' makes them"
+                    + NameComment(text));
+        }
+
+        /// <summary>Names the line that its writer may have meant as a token.</summary>
+        private static string NameComment(string text)
+        {
+            var lines = text.ReplaceLineEndings("\n").Split('\n');
+            var longest = lines.Where(line => line.Any(char.IsLetterOrDigit) && !TokenLines.Of(line).Any())
+                .MaxBy(line => line.Split(' ').Max(word => word.Length));
+            return longest is null
+                ? ""
+                : $". Line {Array.IndexOf(lines, longest) + 1} counts as a comment, because it begins with "
+                    + $"'{longest.Trim().TrimStart('\uFEFF')[0]}'";
         }
     }
 }

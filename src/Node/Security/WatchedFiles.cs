@@ -12,6 +12,9 @@ internal sealed partial class WatchedFiles<T>
 {
     private static readonly TimeSpan _between = TimeSpan.FromSeconds(5);
 
+    // The files may have been caught in the middle of their replacement.
+    private static readonly TimeSpan _betweenInFallback = TimeSpan.FromMilliseconds(100);
+
     private readonly string[] _files;
     private readonly Func<byte[][], T> _read;
     private readonly Func<T, T, string?>? _refuse;
@@ -20,6 +23,7 @@ internal sealed partial class WatchedFiles<T>
     private readonly Lock _one = new();
     private byte[][] _contents;
     private volatile T _current;
+    private volatile bool _isInFallback;
     private long _lookedAt;
     private string? _lastReason;
 
@@ -40,12 +44,19 @@ internal sealed partial class WatchedFiles<T>
         _lookedAt = time.GetTimestamp();
     }
 
-    /// <summary>What the files hold; what they held before while that can't be used.</summary>
+    /// <summary>
+    /// Makes what stands in while the files are gone, forbidden or malformed, and is told why. Without it, what they
+    /// held before stays in use.
+    /// </summary>
+    public Func<string, T>? Fallback { get; init; }
+
+    /// <summary>What the files hold, unless that can't be used.</summary>
     public T Current
     {
         get
         {
-            if (_time.GetElapsedTime(Volatile.Read(ref _lookedAt)) >= _between && _one.TryEnter())
+            var between = _isInFallback ? _betweenInFallback : _between;
+            if (_time.GetElapsedTime(Volatile.Read(ref _lookedAt)) >= between && _one.TryEnter())
             {
                 try
                 {
@@ -67,10 +78,17 @@ internal sealed partial class WatchedFiles<T>
         try
         {
             var contents = Contents();
-            if (contents.Zip(_contents).All(pair => pair.First.AsSpan().SequenceEqual(pair.Second)))
+            var isSame = contents.Zip(_contents).All(pair => pair.First.AsSpan().SequenceEqual(pair.Second));
+            if (isSame)
             {
-                _lastReason = null;
+                _lastReason = _isInFallback ? _lastReason : null;
                 return;
+            }
+
+            if (Fallback is not null)
+            {
+                // Malformed contents are parsed, and warned of, only once.
+                _contents = contents;
             }
 
             var next = _read(contents);
@@ -81,7 +99,21 @@ internal sealed partial class WatchedFiles<T>
             }
 
             (_current, _contents, _lastReason) = (next, contents, null);
+            _isInFallback = false;
             LogRead(_log, string.Join(", ", _files));
+        }
+        catch (Exception unusable) when (Fallback is not null && IsOfTheFiles(unusable))
+        {
+            if (unusable is not InvalidDataException)
+            {
+                // The same contents count as new when they are back.
+                _contents = [.. _files.Select(static _ => new byte[] { byte.MaxValue })];
+            }
+
+            var reason = OneLine.Of(unusable);
+            _current = _isInFallback && _lastReason == reason ? _current : Fallback(reason);
+            _lastReason = reason;
+            _isInFallback = true;
         }
         catch (Exception unusable) when (unusable is IOException or UnauthorizedAccessException or InvalidDataException)
         {
@@ -89,6 +121,10 @@ internal sealed partial class WatchedFiles<T>
             Keep(OneLine.Of(unusable));
         }
     }
+
+    /// <summary>Other failures, such as too many open files, are the machine's, and a client could cause them.</summary>
+    private static bool IsOfTheFiles(Exception failure) => failure
+        is FileNotFoundException or DirectoryNotFoundException or UnauthorizedAccessException or InvalidDataException;
 
     /// <summary>Says once why: the files are looked at again and again.</summary>
     private void Keep(string reason)

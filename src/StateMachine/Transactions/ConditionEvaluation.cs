@@ -16,7 +16,10 @@ internal static class ConditionEvaluation
             foreach (var row in rows.Walk(condition.Table, keys, withValues: false))
             {
                 isAny = true;
-                if (!IsTrue(condition with { Key = row.Key, End = null }, rows))
+                var holds = ReadsValue(condition)
+                    ? IsTrue(condition with { Key = row.Key, End = null }, rows)
+                    : IsTrue(condition, new RowMetadata(row.Revision, row.Created, row.Version, row.Lease));
+                if (!holds)
                 {
                     return false;
                 }
@@ -35,7 +38,14 @@ internal static class ConditionEvaluation
                 return HasColumn(condition, rows.Find(condition.Table, condition.Key.Span));
         }
 
-        var held = rows.Look(condition.Table, condition.Key.Span);
+        return IsTrue(condition, rows.Look(condition.Table, condition.Key.Span));
+    }
+
+    private static bool ReadsValue(Condition condition) => condition.Subject
+        is ConditionSubject.Value or ConditionSubject.Amount or ConditionSubject.Column or ConditionSubject.ColumnOr;
+
+    private static bool IsTrue(Condition condition, RowMetadata held)
+    {
         return condition.Subject switch
         {
             ConditionSubject.Revision => Holds(held.Revision, condition),

@@ -29,6 +29,9 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
     /// <summary>About how many bytes it answers with so far.</summary>
     public long Bytes => _allowance.Bytes;
 
+    /// <summary>How many bytes of single rows it has read, for its conditions too.</summary>
+    public long BytesFound => _rows.BytesFound;
+
     /// <summary>Does it: each item is a step that was done.</summary>
     /// <returns>The number of the branch's operation that each belongs to; -1 for the conditions.</returns>
     public IEnumerable<int> Steps()
@@ -141,7 +144,14 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
         public RowMetadata Look(string table, ReadOnlySpan<byte> key) =>
             Find(table, key) is { } row ? new RowMetadata(row.Revision, row.Created, row.Version, row.Lease) : RowMetadata.None;
 
-        public Row? Find(string table, ReadOnlySpan<byte> key) => view.Get(table, key, view.Position.Revision);
+        public long BytesFound { get; private set; }
+
+        public Row? Find(string table, ReadOnlySpan<byte> key)
+        {
+            var row = view.Get(table, key, view.Position.Revision);
+            BytesFound += row?.Value.Length ?? 0;
+            return row;
+        }
 
         public IEnumerable<Row> Walk(string table, KeyRange range, bool descending, bool withValues) =>
             view.Range(table, range, view.Position.Revision, descending);

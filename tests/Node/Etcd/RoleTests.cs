@@ -283,7 +283,7 @@ public sealed class RoleTests : IAsyncLifetime
                     [start], random.Next(5) == 0 ? [] : [(byte)(start + random.Next(1, 3))], kind != 0, kind != 1);
             }).ToList();
             var own = new Caller("ann", (Right)random.Next((int)Right.Monitor, (int)Right.Admin), []);
-            own = own.Right > Right.Monitor && random.Next(3) > 0 ? own with { On = [new Scope("kv", "\u0003")] } : own;
+            own = random.Next(3) > 0 ? own.LimitedTo(own.Right, [new Scope("kv", "\u0003")]) : own;
             var joined = RoleRights.Join(own, permissions);
             var (first, count) = (random.Next(1, 8), random.Next(1, 4));
             var keys = Enumerable.Range(first, count).Select(key => new[] { (byte)key }).ToList();

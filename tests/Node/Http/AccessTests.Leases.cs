@@ -59,8 +59,9 @@ public sealed partial class AccessTests
         Assert.Equal(403, (await node.SendAsync("PUT", $"/v1/kv/web/sq?lease={lease}", "x", Showing(other))).Status);
         Assert.Equal(403, (await node.SendAsync("PUT", $"/v1/leases/{lease}", null, Showing(other))).Status);
         Assert.Equal(201, (await node.SendAsync("PUT", $"/v1/kv/api/own?lease={lease}", "x", Showing(maker))).Status);
-        Assert.Equal(201, (await node.SendAsync("PUT", $"/v1/kv/z?lease={lease}", "x", Showing(wider))).Status);
         Assert.Equal(200, (await node.SendAsync("PUT", $"/v1/leases/{lease}", null, Showing(maker))).Status);
+        Assert.Equal(201, (await node.SendAsync("PUT", $"/v1/kv/z?lease={lease}", "x", Showing(wider))).Status);
+        Assert.Equal(403, (await node.SendAsync("PUT", $"/v1/leases/{lease}", null, Showing(maker))).Status);
     }
 
     [Fact]

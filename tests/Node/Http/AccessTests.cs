@@ -147,7 +147,7 @@ public sealed partial class AccessTests : IDisposable
         { "PUT", "/v1/locks/app/n?guard=app/&guard=other/", null, false },
         { "PUT", "/v1/locks/app/n?guard=a&guard-table=users", null, false },
         { "POST", "/v1/leases", """{"ttl":"10s"}""", true },
-        { "DELETE", "/v1/leases/1", null, false },
+        { "GET", "/v1/node/log", null, false },
         { "GET", "/v1/leases", null, false },
         { "GET", "/v1/leases?ids=1", null, false },
         { "POST", "/v1/txn", """{"then":[{"op":"put","key":"app/a","value":"1"},{"op":"range","table":"orders"}]}""", true },

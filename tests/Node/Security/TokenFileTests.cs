@@ -49,14 +49,62 @@ public sealed class TokenFileTests : IDisposable
         Assert.Throws<InvalidDataException>(() => AdminTokens.Open(_file, _time, _log));
     }
 
-    [Fact]
-    public void Line_that_looks_like_another_kind_of_comment_is_warned_of()
+    [Theory]
+    [InlineData($"//{Old}")]
+    [InlineData($";{Old}")]
+    [InlineData($"--{Old}")]
+    [InlineData("[administrator-tokens]")]
+    public void Comment_or_heading_of_another_format_is_no_token(string line)
     {
-        File.WriteAllText(_file, $"# admins\n//{Old}\n");
+        File.WriteAllText(_file, $"{line}\n{New}\n");
 
-        _ = AdminTokens.Open(_file, _time, _log);
+        var tokens = AdminTokens.Open(_file, _time, _log);
 
-        Assert.StartsWith("line 2 of", Assert.Single(_log.Lines), StringComparison.Ordinal);
+        Assert.False(tokens.Has(line));
+        Assert.Equal((New, New), (tokens.Own, TokenFile.Read(_file)));
+    }
+
+    [Fact]
+    public void Random_token_in_base64_may_begin_with_slashes()
+    {
+        var token = Convert.ToBase64String([255, 255, .. new byte[30]]);
+        File.WriteAllText(_file, $"//{token}\n{token}\n");
+
+        Assert.Equal(token, AdminTokens.Open(_file, _time, _log).Own);
+    }
+
+    [Fact]
+    public void Start_without_a_token_names_the_line_that_is_a_comment()
+    {
+        File.WriteAllText(_file, $"# admins\n#{Old}\n");
+
+        var failure = Assert.Throws<InvalidDataException>(() => AdminTokens.Open(_file, _time, _log));
+
+        Assert.Contains("Line 2 counts as a comment", failure.Message, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(null, false)]
+    [InlineData("", false)]
+    [InlineData("short", false)]
+    [InlineData($"the new token:\n{New}", true)]
+    public void Unusable_file_withdraws_the_old_token_until_that_is_back(string? content, bool hasNew)
+    {
+        File.WriteAllText(_file, Old);
+        var tokens = AdminTokens.Open(_file, _time, _log);
+
+        File.Delete(_file);
+        if (content is not null)
+        {
+            File.WriteAllText(_file, content);
+        }
+
+        _time.Advance(TimeSpan.FromSeconds(6));
+        Assert.Equal((false, hasNew), (tokens.Has(Old), tokens.Has(New)));
+
+        File.WriteAllText(_file, Old);
+        _time.Advance(TimeSpan.FromSeconds(hasNew ? 6 : 0.2));
+        Assert.True(tokens.Has(Old));
     }
 
     [Fact]

@@ -69,9 +69,11 @@ internal static class CertificateFiles
     /// <param name="now">From when on.</param>
     internal static string[] MakeClient(string folder, string name, TimeSpan holds, DateTimeOffset now)
     {
-        if (name.Length is 0 or > 64 || !name.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.'))
+        if (name.Length is 0 or > 64
+            || !name.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.' or ':' or '@'))
         {
-            throw new ArgumentException($"'{name}' is no name of a token: 1 to 64 letters, digits, '-', '_' or '.'.");
+            throw new ArgumentException(
+                $"'{name}' is no name of a token: 1 to 64 letters, digits, '-', '_', '.', ':' or '@'.");
         }
 
         using var authority = ReadAuthority(folder);

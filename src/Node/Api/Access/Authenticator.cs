@@ -21,6 +21,7 @@ internal sealed class Authenticator(
     AdminTokens admins, IStateMachine store, ReadGate gate, TimeProvider time, IClusterStatus cluster)
 {
     private const string Scheme = "Bearer ";
+    private const int MaximumCached = 20_000;
 
     /// <summary>How the tokens of the file are called: they have no names of their own, and no other token may have this one.</summary>
     public const string NameOfFile = "admin-token-file";
@@ -43,7 +44,7 @@ internal sealed class Authenticator(
     /// <summary>Who asks, as this node knows now; null for nobody that it knows.</summary>
     public Caller? Find(in Credentials shown) =>
         shown.Name is not { } name ? Find(shown.Authorization)
-        : NodeName.IsValid(name) && Read(name) is var (row, caller) && !HasEnded(row) ? caller
+        : TokenName.IsValid(name) && Read(name) is var (row, caller) && !HasEnded(row) ? caller
         : null;
 
     /// <summary>Who asks, after this node has seen what was written before the request came.</summary>
@@ -134,7 +135,7 @@ internal sealed class Authenticator(
 
     /// <summary>The name that a token begins with; null when it is none of those that have one.</summary>
     private static string? NameIn(ReadOnlySpan<char> token) =>
-        token.LastIndexOf('.') is var dot and > 0 && token[..dot].ToString() is var name && NodeName.IsValid(name) ? name : null;
+        token.LastIndexOf('.') is var dot and > 0 && token[..dot].ToString() is var name && TokenName.IsValid(name) ? name : null;
 
     private Caller? Find(string name, ReadOnlySpan<char> secret) =>
         Read(name) is var (row, caller) && row.Has(secret) && !HasEnded(row) ? caller : null;
@@ -149,6 +150,12 @@ internal sealed class Authenticator(
 
         if (!_read.TryGetValue(name, out var known) || known.Revision != row.Revision || !known.HasRolesOf(rows))
         {
+            if (known is null && _read.Count >= MaximumCached)
+            {
+                // Otherwise it would keep every token that ever was.
+                _read.Clear();
+            }
+
             _read[name] = known = Known.Of(name, row, rows);
         }
 

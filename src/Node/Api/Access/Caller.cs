@@ -20,8 +20,11 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
     /// <summary>When its token ends; null for never.</summary>
     public DateTimeOffset? Expires { get; init; }
 
-    /// <summary>Whether it is for some rows alone.</summary>
-    public bool IsLimited => !On.IsEmpty;
+    /// <summary>The rows that it is limited to, if it <see cref="IsLimited"/>.</summary>
+    public ImmutableArray<Scope> On { get; private init; } = On;
+
+    /// <summary>Whether it is for some rows alone. These may be none.</summary>
+    public bool IsLimited { get; private init; } = !On.IsEmpty;
 
     /// <summary>The token without its roles; null when it has none that add to it.</summary>
     public Caller? Own { get; init; }
@@ -37,6 +40,10 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
 
     /// <summary>Whether some of its rights are for some rows alone.</summary>
     public bool HasLimits => IsLimited || Own is not null;
+
+    /// <summary>The same caller with a right for some rows alone. Without any scope it has no rows.</summary>
+    public Caller LimitedTo(Right right, ImmutableArray<Scope> scopes) =>
+        this with { Right = right, On = scopes, IsLimited = true };
 
     /// <summary>The caller in a request that only reads.</summary>
     public Caller AsReader() => Reader ?? this;
@@ -130,5 +137,7 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
     /// <summary>The token is for some rows alone, and this is about others.</summary>
     /// <param name="what">What this is about.</param>
     public Problem Beyond(string what) =>
-        new(ProblemCode.Forbidden, $"the token '{Name}' is for {string.Join(", ", On)}, and not for {what}");
+        new(ProblemCode.Forbidden, $"the token '{Name}' is for {ShowScopes()}, and not for {what}");
+
+    private string ShowScopes() => On.IsEmpty ? "no rows" : string.Join(", ", On);
 }

@@ -4,32 +4,122 @@ using RaftCluster.StateMachine.Leases;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Whose a lease is: that of tokens for at least the rows that its maker was limited to.</summary>
-internal static class LeaseScopes
+/// <summary>What a request does with a lease.</summary>
+internal enum LeaseUse
 {
-    /// <summary>What a new lease is to say of its maker. As long as a member runs an earlier version, it can't be said.</summary>
-    /// <remarks>Roles change, so the lease of a token with roles says nothing: the rows on it tell.</remarks>
-    /// <param name="caller">Who makes it; null when nobody needs a token.</param>
-    public static ImmutableArray<string> OfMaker(Caller? caller) =>
-        caller is { IsLimited: true, Own: null } ? [.. caller.On.Select(scope => scope.ToString())] : [];
+    /// <summary>It lists the lease's rows.</summary>
+    Read,
 
-    /// <summary>
-    /// Whether a token may keep a lease alive, and put rows on it. One that a limited token made says for what it is, with or without rows.
-    /// Of others, and of those that an earlier version made, the rows on it tell.
-    /// </summary>
-    /// <param name="caller">Who asks.</param>
-    /// <param name="rows">The rows as they are.</param>
-    /// <param name="lease">The lease.</param>
-    public static bool MayUse(Caller caller, IRowReader rows, long lease)
+    /// <summary>It puts a row on the lease.</summary>
+    Attach,
+
+    /// <summary>It keeps the lease, and so its rows, alive.</summary>
+    Renew,
+
+    /// <summary>It ends the lease, and so removes its rows.</summary>
+    End,
+}
+
+/// <summary>
+/// Decides what a limited token may do with a lease, by the lease's maker and by the rows that are on it.
+/// </summary>
+internal sealed class LeaseScopes
+{
+    private const int RowsCheckedAtOnce = 1000;
+    private const int MaximumVerdicts = 1000;
+    private const string MakerPrefix = $"{SystemTables.Tokens}/";
+    private static readonly TimeSpan _verdictLifetime = TimeSpan.FromSeconds(2);
+
+    private readonly Lock _gate = new();
+    private readonly Dictionary<(string Token, Right Right, long Lease), (bool Covers, long At)> _verdicts = [];
+
+    /// <summary>What a new lease records of its maker: its scopes, or its name if it has roles, which change.</summary>
+    public static ImmutableArray<string> OfMaker(RequestContext request) => request.Caller switch
     {
-        if (!caller.IsLimited)
+        { IsLimited: true, Own: null } limited => [.. limited.On.Select(scope => scope.ToString())],
+        { Own: not null } user when RecordsUsers(request.Node) => [MakerPrefix + user.Name],
+        _ => [],
+    };
+
+    /// <summary>Whether a limited token may use a lease so. A lease that does not exist is for anybody.</summary>
+    public bool Allows(NodeServices node, Caller caller, long lease, LeaseUse use)
+    {
+        using var rows = node.Store.Read();
+        if (rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(lease), rows.Position.Revision) is not { } row)
         {
             return true;
         }
 
-        var row = rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(lease), rows.Position.Revision);
-        return row is not null && LeaseRecord.Read(row.Value.Span).On is { IsEmpty: false } on
-            ? on.All(text => Scope.Read(text, out var scope) is null && caller.IsFor(scope))
-            : rows.RowsOfLease(lease).All(own => caller.IsFor(own.Table, own.Key));
+        var maker = LeaseRecord.Read(row.Value.Span).On;
+        var isOwn = maker is [var only] && only == MakerPrefix + caller.Name;
+        if (!maker.IsEmpty && !IsUser(maker))
+        {
+            isOwn = maker.All(text => Scope.Read(text, out var scope) is null && caller.IsFor(scope));
+            if (!isOwn)
+            {
+                return false;
+            }
+        }
+
+        if (use == LeaseUse.End && !isOwn && !MayEndAsInEtcd(node, caller, rows, lease))
+        {
+            return false;
+        }
+
+        return (isOwn && use == LeaseUse.Attach) || CoversRows(node.Time, caller, rows, lease, use);
+    }
+
+    // Earlier versions would take the name for a scope that the user lacks.
+    private static bool RecordsUsers(NodeServices node) => node.Consensus.StateVersion >= EntryFormats.OfLeaseMakers;
+
+    private static bool IsUser(ImmutableArray<string> maker) =>
+        maker is [var only] && only.StartsWith(MakerPrefix, StringComparison.Ordinal);
+
+    /// <summary>A user with roles may end another's lease, but no empty one: nothing shows that it may have that.</summary>
+    private static bool MayEndAsInEtcd(NodeServices node, Caller caller, IRowReader rows, long lease) =>
+        caller.Own is not null && (!RecordsUsers(node) || rows.RowsOfLease(lease).Any());
+
+    private bool CoversRows(TimeProvider time, Caller caller, IRowReader rows, long lease, LeaseUse use)
+    {
+        var count = 0;
+        foreach (var row in rows.RowsOfLease(lease))
+        {
+            if (!caller.IsFor(row.Table, row.Key))
+            {
+                return false;
+            }
+
+            if (++count > RowsCheckedAtOnce)
+            {
+                return CoversManyRows(time, caller, rows, lease, use);
+            }
+        }
+
+        return true;
+    }
+
+    /// <summary>Requests share a verdict for a moment, or renewals of a large lease could occupy every thread.</summary>
+    private bool CoversManyRows(TimeProvider time, Caller caller, IRowReader rows, long lease, LeaseUse use)
+    {
+        var key = (caller.Name, caller.Right, lease);
+        lock (_gate)
+        {
+            // Rows are never removed on the word of an earlier check.
+            if (_verdicts.TryGetValue(key, out var known)
+                && time.GetElapsedTime(known.At) < _verdictLifetime
+                && !(known.Covers && use == LeaseUse.End))
+            {
+                return known.Covers;
+            }
+
+            if (_verdicts.Count >= MaximumVerdicts)
+            {
+                _verdicts.Clear();
+            }
+
+            var covers = rows.RowsOfLease(lease).All(row => caller.IsFor(row.Table, row.Key));
+            _verdicts[key] = (covers, time.GetTimestamp());
+            return covers;
+        }
     }
 }

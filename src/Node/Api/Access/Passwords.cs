@@ -17,12 +17,19 @@ internal sealed record PasswordSalt(string Salt, int Rounds);
 /// </summary>
 internal sealed class Passwords
 {
+    /// <summary>How many different passwords of one user may wait. One address has half of these places.</summary>
+    public const int MaximumAttempts = 8;
+
     private const int Rounds = 200_000;
 
-    /// <summary>All nodes of a process share its processors.</summary>
-    private static readonly SemaphoreSlim _turn = new(1);
+    // No user has this name.
+    private const string AdministratorsLane = "";
+    private static readonly TimeSpan _maximumWait = TimeSpan.FromSeconds(30);
 
-    /// <summary>The last right password of each user: clients log in anew for each connection and watch.</summary>
+    // One hash at a time, so that logins take one processor at most.
+    private readonly FairQueue<string> _turns = new(capacity: 1);
+    private readonly Lock _gate = new();
+    private readonly Dictionary<string, List<Attempt>> _attempts = new(StringComparer.Ordinal);
     private readonly ConcurrentDictionary<string, (byte[] Digest, string Secret)> _right = new(StringComparer.Ordinal);
 
     /// <summary>
@@ -34,7 +41,7 @@ internal sealed class Passwords
         && !password.Contains('.', StringComparison.Ordinal);
 
     /// <summary>Makes what is kept of a new password.</summary>
-    public static async ValueTask<(byte[] Hash, PasswordSalt? Salt)> KeepAsync(
+    public async ValueTask<(byte[] Hash, PasswordSalt? Salt)> KeepAsync(
         string password, CancellationToken cancellation)
     {
         if (IsSecret(password))
@@ -43,31 +50,93 @@ internal sealed class Passwords
         }
 
         var salt = new PasswordSalt(RandomNumberGenerator.GetHexString(32, lowercase: true), Rounds);
-        return (TokenRow.HashOf(await DeriveAsync(password, salt, cancellation)), salt);
+        var secret = await DeriveAsync(AdministratorsLane, password, salt, cancellation);
+        return (TokenRow.HashOf(secret ?? throw new OperationCanceledException(cancellation)), salt);
     }
 
-    /// <summary>The secret of a token that has a salt; null when the password is wrong.</summary>
-    public async ValueTask<string?> OpenAsync(
-        string name, TokenRow token, string password, CancellationToken cancellation)
+    /// <summary>Checks a user's password.</summary>
+    /// <param name="name">The user.</param>
+    /// <param name="token">Its row, which has a salt.</param>
+    /// <param name="password">What the client has sent.</param>
+    /// <param name="address">Where the client is.</param>
+    /// <param name="cancellation">Cancelled when the client waits no longer.</param>
+    /// <returns>The token's secret, or null for a wrong password; or that too many wait, and nothing was checked.</returns>
+    public async ValueTask<(string? Secret, bool IsBusy)> OpenAsync(
+        string name, TokenRow token, string password, string address, CancellationToken cancellation)
     {
         var salt = token.Password!;
         var digest = TokenRow.HashOf(salt.Salt + password);
         var secret = _right.TryGetValue(name, out var known)
             && CryptographicOperations.FixedTimeEquals(known.Digest, digest)
             ? known.Secret
-            : await DeriveAsync(password, salt, cancellation);
-        if (!token.Has(secret))
+            : await JoinAsync(name, new Attempt(digest, address), password, salt).WaitAsync(cancellation);
+        if (secret is null || !token.Has(secret))
+        {
+            return (null, IsBusy: secret is null);
+        }
+
+        _right[name] = (digest, secret);
+        return (secret, IsBusy: false);
+    }
+
+    /// <summary>Clients that send the same password, as all do after a rotation, share one hash and one place.</summary>
+    private Task<string?> JoinAsync(string name, Attempt attempt, string password, PasswordSalt salt)
+    {
+        lock (_gate)
+        {
+            var waiting = _attempts.GetValueOrDefault(name) ?? [];
+            if (waiting.Find(other => CryptographicOperations.FixedTimeEquals(other.Digest, attempt.Digest)) is { } same)
+            {
+                return same.Task;
+            }
+
+            if (waiting.Count >= MaximumAttempts
+                || waiting.Count(other => other.Address == attempt.Address) >= MaximumAttempts / 2)
+            {
+                return Task.FromResult<string?>(null);
+            }
+
+            waiting.Add(attempt);
+            _attempts[name] = waiting;
+        }
+
+        BackgroundTasks.Forget("password check", OnFailure.Log, CheckAsync(name, attempt, password, salt));
+        return attempt.Task;
+    }
+
+    private async Task CheckAsync(string name, Attempt attempt, string password, PasswordSalt salt)
+    {
+        string? secret = null;
+        try
+        {
+            using var timeout = new CancellationTokenSource(_maximumWait);
+            secret = await DeriveAsync(name, password, salt, timeout.Token);
+        }
+        finally
+        {
+            lock (_gate)
+            {
+                var waiting = _attempts[name];
+                waiting.Remove(attempt);
+                if (waiting.Count == 0)
+                {
+                    _attempts.Remove(name);
+                }
+            }
+
+            attempt.SetResult(secret);
+        }
+    }
+
+    /// <returns>Null when its turn did not come in time.</returns>
+    private async Task<string?> DeriveAsync(
+        string lane, string password, PasswordSalt salt, CancellationToken cancellation)
+    {
+        if (!await _turns.EnterAsync(lane, cost: 1, cancellation))
         {
             return null;
         }
 
-        _right[name] = (digest, secret);
-        return secret;
-    }
-
-    private static async Task<string> DeriveAsync(string password, PasswordSalt salt, CancellationToken cancellation)
-    {
-        await _turn.WaitAsync(cancellation);
         try
         {
             // On a thread of its own, because agreement runs on those of the pool.
@@ -75,13 +144,21 @@ internal sealed class Passwords
                 () => Base64Url.EncodeToString(Rfc2898DeriveBytes.Pbkdf2(
                     Encoding.UTF8.GetBytes(password), Convert.FromHexString(salt.Salt), salt.Rounds,
                     HashAlgorithmName.SHA256, 32)),
-                cancellation,
+                CancellationToken.None,
                 TaskCreationOptions.LongRunning,
                 TaskScheduler.Default);
         }
         finally
         {
-            _turn.Release();
+            _turns.Leave(cost: 1);
         }
+    }
+
+    private sealed class Attempt(byte[] digest, string address)
+        : TaskCompletionSource<string?>(TaskCreationOptions.RunContinuationsAsynchronously)
+    {
+        public byte[] Digest => digest;
+
+        public string Address => address;
     }
 }

@@ -1,5 +1,6 @@
 using System.Text;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Leases;
 
 namespace RaftCluster.Node.Api;
 
@@ -56,14 +57,9 @@ internal static class RequestAccess
             return null;
         }
 
-        using var rows = request.Node.Store.Read();
-        if (!LeaseScopes.MayUse(caller, rows, lease))
-        {
-            return caller.Beyond($"all that is on lease {lease}, or for what its maker put there");
-        }
-
-        request.AllowedLease = lease;
-        return null;
+        var problem = OfLease(request, caller, lease, LeaseUse.Attach);
+        request.AllowedLease = problem is null ? lease : 0;
+        return problem;
     }
 
     /// <summary>
@@ -72,14 +68,36 @@ internal static class RequestAccess
     public static Problem? OfOverwrite(RequestContext request, TouchedKeys keys, long lease) =>
         request.Caller?.AsWriter() is { } caller ? caller.Require(keys) ?? OfLease(request, caller, lease) : null;
 
-    /// <summary>Of a lease that is read or written, with all rows on it; 0 stands for a new one.</summary>
-    public static Problem? OfLeaseUse(RequestContext request, Right right, long lease) =>
-        (right == Right.Read ? request.Caller?.AsReader() : request.Caller?.AsWriter()) is { } caller
-            ? caller.Require(right) ?? OfLease(request, caller, lease)
+    /// <summary>Refuses a use of a lease that would show, keep or remove what is not the caller's.</summary>
+    public static Problem? OfLeaseUse(RequestContext request, LeaseUse use, long lease)
+    {
+        var reads = use == LeaseUse.Read;
+        return (reads ? request.Caller?.AsReader() : request.Caller?.AsWriter()) is { } caller
+            ? caller.Require(reads ? Permissions.Read : Permissions.Write) ?? OfLease(request, caller, lease, use)
             : null;
+    }
 
-    /// <summary>A limited token may not read or end leases: they may be others' too.</summary>
-    public static Problem? OfLeaseReadOrEnd(Caller caller) => caller.IsLimited ? caller.Beyond("leases, but to keep them") : null;
+    /// <summary>Refuses the end of a lease. For a limited token it must exist: another's may get that id next.</summary>
+    public static Problem? OfLeaseEnd(RequestContext request, long lease)
+    {
+        if (request.Caller?.AsWriter() is { IsLimited: true })
+        {
+            using var rows = request.Node.Store.Read();
+            if (rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(lease), rows.Position.Revision) is null)
+            {
+                return LeaseChecks.Absent(lease) with { Revision = rows.Position.Revision };
+            }
+        }
+
+        return OfLeaseUse(request, LeaseUse.End, lease);
+    }
+
+    /// <summary>Whether a lease's row is listed. It may have come after the lease was checked.</summary>
+    public static bool ShowsOfLease(RequestContext request, RowName row) =>
+        request.Caller?.AsReader() is not { IsLimited: true } caller || caller.IsFor(row.Table, row.Key);
+
+    /// <summary>Refuses a list of leases, which are of any rows.</summary>
+    public static Problem? OfLeaseList(Caller caller) => caller.IsLimited ? caller.Beyond("lists of leases") : null;
 
     /// <summary>Of a table's definition, which a token for any of its rows needs.</summary>
     public static Problem? OfTable(Caller caller, string table) =>
@@ -109,6 +127,11 @@ internal static class RequestAccess
 
     /// <summary>Of the locks whose names have a prefix.</summary>
     public static Problem? OfLocks(Caller caller, byte[]? prefix) => caller.Require(SystemTables.Locks, KeyRange.Prefix(prefix));
+
+    private static Problem? OfLease(RequestContext request, Caller caller, long lease, LeaseUse use) =>
+        !caller.IsLimited || request.Node.LeaseScopes.Allows(request.Node, caller, lease, use)
+            ? null
+            : caller.Beyond($"all that is on lease {lease}, or for what its maker put there");
 
     private static Problem? Of(RequestContext request, Caller caller, IEnumerable<TouchedKeys> touched, IEnumerable<long> leases) =>
         touched.Select(caller.Require).FirstOrDefault(problem => problem is not null)

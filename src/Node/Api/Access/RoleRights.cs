@@ -22,12 +22,11 @@ internal static class RoleRights
         var writable = Unite(own.Right >= Right.Write ? own.On : [], permissions.Where(static one => one.Writes));
         var both = readsAll ? writable : Intersect(readable, writable);
 
-        // No scope at all would mean all rows, so a right without keys is not given.
-        var user = own with { Right = Right.Monitor, On = [], Own = own };
-        var reader = readable.IsEmpty ? user : user with { Right = Right.Read, On = readable };
-        reader = readsAll ? user with { Right = Right.Read } : reader;
-        var writer = writable.IsEmpty ? user : user with { Right = Right.Write, On = writable };
-        var whole = both.IsEmpty ? reader : user with { Right = Right.Write, On = both };
+        var user = own.LimitedTo(Right.Monitor, []) with { Own = own };
+        var reader = readable.IsEmpty ? user : user.LimitedTo(Right.Read, readable);
+        reader = readsAll ? own with { Own = own } : reader;
+        var writer = writable.IsEmpty ? user : user.LimitedTo(Right.Write, writable);
+        var whole = both.IsEmpty ? reader : user.LimitedTo(Right.Write, both);
         return whole with { Reader = reader, Writer = writer };
     }
 

@@ -16,12 +16,9 @@ internal static class SiteRights
     {
         using var rows = request.Node.Store.Read();
         var shared = SharedChanges.Tables(rows, request.Node.Definitions).Where(table => table.Definition.Sites.Contains(site.Name)).ToList();
-        // No limit at all would open everything.
         return shared.Count > 0 && SiteRow.Read(rows, site.Name) is not null
-            ? site with
+            ? site.LimitedTo(Right.Write, [.. shared.Select(static table => new Scope(table.Name, ""))]) with
             {
-                Right = Right.Write,
-                On = [.. shared.Select(static table => new Scope(table.Name, ""))],
                 OutcomeOwner = $"$site {site.Name}",
             }
             : null;
@@ -33,7 +30,7 @@ internal static class SiteRights
         using var rows = request.Node.Store.Read();
         return request.Node.Definitions.Find(rows, table, rows.Position.Revision)?.Definition.Sites.Contains(site.Name) == true
             && SiteRow.Read(rows, site.Name) is not null
-                ? site with { Right = Right.Write, On = [new Scope(table, "")] }
+                ? site.LimitedTo(Right.Write, [new Scope(table, "")])
                 : null;
     }
 }

@@ -39,6 +39,6 @@ internal sealed class TokenWrite(string name, TokenRow row, string? secret) : Pl
     private static byte[] Encode(string name, TokenRow row)
     {
         var put = Transaction.Of(new Operation.Put(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), row.ToJson(), SystemTables.ContentType));
-        return EntryCodec.EncodeTransactionOf(row.Format, put);
+        return EntryCodec.EncodeTransactionOf(Math.Max(row.Format, TokenName.FormatOf(name)), put);
     }
 }

@@ -122,7 +122,16 @@ internal static class BatchWrite
             var leads = request.Node.Consensus.Leadership.Role == Role.Leader;
             if (leads)
             {
-                var decisions = await DecideAsync(request, items, deadline);
+                var inputs = Array.ConvertAll(items, static item => item.Input);
+                if (await WorkForWrites.CheckInputsAsync(request, inputs, deadline) is { } tooMuch)
+                {
+                    await request.RefuseAsync(tooMuch);
+                    return;
+                }
+
+                var decisions = WriteTurns.IsNeeded(request, body.Length)
+                    ? await DecideInTurnAsync(request, items, body.Length, deadline)
+                    : await DecideAsync(request, items, deadline);
                 if (Array.Exists(decisions, decision => decision.Proposal is not Proposal.NotLeader))
                 {
                     await AnswerAsync(request, items, decisions);
@@ -148,6 +157,15 @@ internal static class BatchWrite
             ?? (outcome is null ? null : Refusals.Of(outcome, item, request.Options, request.Caller));
         return (problem, outcome, done is Outcome.Replayed);
     }
+
+    private static ValueTask<Decision[]> DecideInTurnAsync(
+        RequestContext request, BatchItem[] items, int bytes, Deadline deadline) =>
+        request.Node.WriteTurns.RunAsync(
+            request,
+            bytes,
+            () => DecideAsync(request, items, deadline),
+            () => Array.ConvertAll(items, static _ => new Decision(new Proposal.Overloaded(), null)),
+            deadline.Token);
 
     private static bool IsLargeRemoval(RequestContext request, BatchItem item) =>
         item.RemovesMany

@@ -3,15 +3,19 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>Ends a lease, with its rows and locks.</summary>
-internal sealed class LeaseEnd(long id)
-    : PlainWrite(EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([id], Term: 0))))
+internal sealed class LeaseEnd(long id) : Write
 {
     /// <inheritdoc/>
     public override bool RemovesMany => true;
 
     /// <inheritdoc/>
-    public override Problem? Authorize(RequestContext request, Caller caller) =>
-        caller.Require(Right.Write) ?? RequestAccess.OfLeaseReadOrEnd(caller);
+    public override Problem? Authorize(RequestContext request, Caller caller) => caller.Require(Permissions.Write);
+
+    /// <summary>The leader judges the lease itself, and catches up before it refuses.</summary>
+    public override Plan Prepare(RequestContext request) =>
+        RequestAccess.OfLeaseEnd(request, id) is { } problem
+            ? Plan.Refuse(problem)
+            : Plan.Propose(EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([id], Term: 0))));
 
     /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch

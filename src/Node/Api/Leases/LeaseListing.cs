@@ -59,7 +59,7 @@ internal static class LeaseListing
     private static ValueTask RunAsync(
         RequestContext request, Func<RequestContext, CancellationToken, ValueTask<Result?>> decide) =>
         request.Caller is { } caller
-        && (caller.Require(Right.Read) ?? RequestAccess.OfLeaseReadOrEnd(caller)) is { } forbidden
+        && (caller.Require(Right.Read) ?? RequestAccess.OfLeaseList(caller)) is { } forbidden
             ? request.RefuseAsync(forbidden)
             : LeaderPath.RunAsync(request, decide);
 

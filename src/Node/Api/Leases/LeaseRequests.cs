@@ -14,13 +14,13 @@ internal static class LeaseRequests
 
     /// <summary>Gives a lease a full term from before the request reached the leader.</summary>
     public static ValueTask KeepAliveAsync(RequestContext request, long id) =>
-        request.Caller is { } caller && (caller.Require(Right.Write) ?? RequestAccess.OfLease(request, caller, id)) is { } forbidden
+        RequestAccess.OfLeaseUse(request, LeaseUse.Renew, id) is { } forbidden
             ? request.RefuseAsync(forbidden)
             : LeaderPath.RunAsync(request, (request, cancellation) => KeepAsync(request, id, cancellation));
 
     /// <summary>Reads a lease, its remaining time and its rows.</summary>
     public static ValueTask ReadAsync(RequestContext request, long id) =>
-        request.Caller is { } caller && (caller.Require(Right.Read) ?? RequestAccess.OfLeaseReadOrEnd(caller)) is { } forbidden
+        request.Caller?.Require(Permissions.Read) is { } forbidden
             ? request.RefuseAsync(forbidden)
             : LeaderPath.RunAsync(request, async (request, cancellation) => Found(request, id, await request.Node.Leases.LookAsync(id, cancellation)));
 
@@ -76,6 +76,11 @@ internal static class LeaseRequests
         }
 
         request.IsFresh = true;
+        if (RequestAccess.OfLeaseUse(request, LeaseUse.Read, id) is { } forbidden)
+        {
+            return new Result.Refused(forbidden);
+        }
+
         using var view = request.Node.Store.Read();
         var (position, key) = (view.Position, LeaseRecord.KeyOf(id));
         // A lease whose end is only proposed is still there.
@@ -84,7 +89,8 @@ internal static class LeaseRequests
             return new Result.Refused(LeaseChecks.Absent(id) with { Revision = position.Revision });
         }
 
-        var rows = view.RowsOfLease(id).Take(MostRows + 1).ToList();
+        var rows = view.RowsOfLease(id).Where(own => RequestAccess.ShowsOfLease(request, own))
+            .Take(MostRows + 1).ToList();
         var remaining = (answer as LeaseAnswer.Alive)?.Remaining ?? TimeSpan.Zero;
         return new Result.LeaseFound(position.Revision, id, LeaseRecord.Read(row.Value.Span), remaining, [.. rows.Take(MostRows)], rows.Count > MostRows);
     }

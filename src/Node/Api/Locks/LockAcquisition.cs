@@ -200,8 +200,15 @@ internal sealed class LockAcquisition : Write, IDisposable
         }
     }
 
-    private Result.LockHeld Held(OperationResult.LockHeld held, TimeSpan ttl, long revision)
+    private Result Held(OperationResult.LockHeld held, TimeSpan ttl, long revision)
     {
+        if (!_request.IsStillAdmitted)
+        {
+            // Its token has ended while it waited. Nobody learns the fence, and the lock passes on.
+            _visit?.Abandoned();
+            return new Result.Refused(Authenticator.Over);
+        }
+
         _visit?.Answered();
         return new Result.LockHeld(revision, _acquire.Name, _acquire.Owner, held, ttl);
     }

@@ -27,7 +27,7 @@ internal abstract class ForwardedProposal
             return null;
         }
 
-        var answers = await request.Node.Consensus.ProposeToAsync(leader, transactions, deadline.LeftForLeader, deadline.Token);
+        var answers = await request.Node.WriteTurns.ProposeToAsync(request, leader, transactions, deadline);
         switch (answers)
         {
             case null:

@@ -11,8 +11,8 @@ internal static class ProposalPath
     /// <summary>Proposes.</summary>
     /// <param name="request">The request.</param>
     /// <param name="transaction">The transaction, encoded.</param>
-    /// <param name="removesMany">Whether it may remove any number of rows. Only the leader knows whether there is room
-    /// for that.</param>
+    /// <param name="removesMany">Whether it may remove or walk any number of rows. Only the leader knows whether there
+    /// is room for that.</param>
     /// <param name="deadline">How long it may take.</param>
     /// <param name="conclude">
     /// Makes the caller's own answer of what agreement said, or else of a result. So the caller needs no state machine
@@ -26,7 +26,10 @@ internal static class ProposalPath
         Func<RequestContext, Proposal?, Result?, T> conclude)
     {
         var node = request.Node;
-        if (node.MemoryForWrites.Refuse(node, transaction.Span, mayRemove: true) is { } tooLarge)
+        var tooLarge = removesMany
+            ? await node.MemoryForWrites.RefuseRemovalAsync(node, transaction, deadline.Token)
+            : node.MemoryForWrites.Refuse(node, transaction.Span, mayRemove: true);
+        if (tooLarge is not null)
         {
             return conclude(request, null, new Result.Refused(tooLarge));
         }
@@ -50,7 +53,7 @@ internal static class ProposalPath
                 var proposal = removesMany && node.MemoryForWrites.IsLarge(node.Store, transaction.Span)
                     ? await node.MemoryForWrites.ProposeInTurnAsync(
                         node, transaction, key: null, request.Options, deadline.Token)
-                    : await node.Consensus.ProposeAsync(transaction, Durability.Quorum, deadline.Token);
+                    : await node.WriteTurns.ProposeAsync(request, transaction, deadline.Token);
                 if (proposal is not Proposal.NotLeader)
                 {
                     return conclude(request, proposal, null);

@@ -9,6 +9,7 @@ internal static class TransactionQuery
     // What an idempotency key is good for: through the log, so that the answer is kept, goes what is as small as a write.
     private const int MostRowsKept = 256;
     private const int MostBytesKept = 64 << 10;
+    private const int MostBytesCompared = 8 << 20;
 
     /// <summary>
     /// Whether a transaction is answered so. Under an idempotency key a small answer is kept in the log, and given again when the request
@@ -28,7 +29,8 @@ internal static class TransactionQuery
         }
 
         var read = new ReadTransaction(transaction, request.Options.Fences, rows);
-        return read.Steps().Any(_ => read.Walked > MostRowsKept || read.Bytes > MostBytesKept);
+        return read.Steps().Any(
+            _ => read.Walked > MostRowsKept || read.Bytes > MostBytesKept || read.BytesFound > MostBytesCompared);
     }
 
     /// <summary>Does it, and lets others go first when it takes long.</summary>

@@ -18,6 +18,19 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
     public override Problem? Authorize(RequestContext request, Caller caller) => RequestAccess.OfTransaction(request, input);
 
     /// <inheritdoc/>
+    public override async ValueTask<Decision> DecideAsync(
+        RequestContext request, IdempotencyOptions? key, Deadline deadline)
+    {
+        if (await WorkForWrites.CheckInputsAsync(request, [input], deadline) is not { } problem)
+        {
+            return await base.DecideAsync(request, key, deadline);
+        }
+
+        // What was done under its key before is still told.
+        return (key is null ? null : await Proposals.CatchUpAsync(request, key, deadline)) ?? new Decision(null, problem);
+    }
+
+    /// <inheritdoc/>
     public override Plan Prepare(RequestContext request)
     {
         using var rows = request.Node.Store.Read();

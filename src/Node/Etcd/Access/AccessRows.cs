@@ -87,11 +87,12 @@ internal sealed class AccessRows(NodeServices api, EtcdProposals proposals, Etcd
                     ? new Operation.Put(table, key, value, SystemTables.ContentType)
                     : new Operation.Delete(table, key)],
                 []);
+            var format = table == SystemTables.Tokens ? Math.Max(next.Format, TokenName.FormatOf(name)) : next.Format;
             var (outcome, failed) = await proposals.ProposeAsync(
-                EntryCodec.EncodeTransactionOf(next.Format, transaction), call);
+                EntryCodec.EncodeTransactionOf(format, transaction), call);
             if (outcome is null)
             {
-                return failed == EtcdStatus.NotCapable && next.Format == EntryFormats.OfRoles ? _tooNew : failed!;
+                return failed == EtcdStatus.NotCapable && format == EntryFormats.OfRoles ? _tooNew : failed!;
             }
 
             if (outcome is Outcome.Transacted { Succeeded: true })

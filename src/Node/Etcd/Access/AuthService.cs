@@ -13,8 +13,6 @@ namespace RaftCluster.Node.Etcd.Access;
 /// <param name="reads">Gives the views.</param>
 internal sealed class AuthService(NodeServices api, EtcdHeaders headers, EtcdReads reads)
 {
-    private readonly Passwords _passwords = new();
-
     /// <summary>Tells whether clients need to log in.</summary>
     public ValueTask<Reply> StatusAsync(EtcdCall call, AuthStatusRequest request) =>
         new(Reply.Of(new AuthStatusResponse { Header = headers.At(0), Enabled = api.Authenticator is not null }));
@@ -68,12 +66,25 @@ internal sealed class AuthService(NodeServices api, EtcdHeaders headers, EtcdRea
     }
 
     /// <returns>The answer; null without such a user, or for a wrong password.</returns>
-    private async ValueTask<Reply?> OpenAsync(EtcdCall call, AuthenticateRequest request, TokenRow? user) =>
-        user is not null
-            && await _passwords.OpenAsync(request.Name, user, request.Password, call.Deadline.Token) is { } secret
-        && !api.Authenticator!.HasEnded(user)
+    private async ValueTask<Reply?> OpenAsync(EtcdCall call, AuthenticateRequest request, TokenRow? user)
+    {
+        if (user is null)
+        {
+            return null;
+        }
+
+        var address = call.Http.Http.Connection.RemoteIpAddress?.ToString() ?? "";
+        var (secret, isBusy) = await api.Passwords.OpenAsync(
+            request.Name, user, request.Password, address, call.Deadline.Token);
+        if (isBusy)
+        {
+            return (Reply)EtcdStatus.TooManyRequests;
+        }
+
+        return secret is not null && !api.Authenticator!.HasEnded(user)
             ? Reply.Of(new AuthenticateResponse { Header = headers.At(0), Token = $"{request.Name}.{secret}" })
             : default(Reply?);
+    }
 
     private static async ValueTask<(Caller? Caller, Problem? Problem)> FindAsync(Authenticator authenticator, Credentials shown) =>
         authenticator.Find(shown) is { } known ? (known, null) : await authenticator.FindNewestAsync(shown);

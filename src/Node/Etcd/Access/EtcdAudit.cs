@@ -16,19 +16,12 @@ internal sealed partial class EtcdAudit(Call http)
 {
     private static readonly JsonFormatter _formatter = new(JsonFormatter.Settings.Default.WithPreserveProtoFieldNames(true));
 
-    /// <summary>Answers an action, which takes an administrator, between its two lines.</summary>
-    /// <param name="call">The call.</param>
+    /// <summary>Answers an action between its two lines.</summary>
     /// <param name="method">The method, which has an action.</param>
     /// <param name="request">The request.</param>
     /// <param name="answer">Answers it.</param>
-    public async ValueTask<Reply> AnswerAsync(EtcdCall call, EtcdMethod method, IMessage request, Func<ValueTask<Reply>> answer)
+    public async ValueTask<Reply> AnswerAsync(EtcdMethod method, IMessage request, Func<ValueTask<Reply>> answer)
     {
-        if (call.Refuse(Right.Admin) is { } denied)
-        {
-            await RefuseAsync(method, denied);
-            return denied;
-        }
-
         if (http.Api.Audit is not { } audit)
         {
             return await answer();

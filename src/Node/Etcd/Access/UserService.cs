@@ -1,7 +1,6 @@
 using System.Text;
 using Google.Protobuf;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Wire;
 using RaftCluster.Node.Rpc;
@@ -20,6 +19,9 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
 
     private static readonly EtcdStatus _empty = new(StatusCode.InvalidArgument, "raftcluster: the password is empty");
 
+    private static readonly EtcdStatus _hashed = EtcdStatus.Unsupported(
+        "raftcluster: hashedPassword is not supported, because nodes have no bcrypt: send the password itself");
+
     /// <summary>Says whether nodes ask for tokens already, for that is an option of theirs.</summary>
     public ValueTask<Reply> EnableAsync(EtcdCall call, AuthEnableRequest request) =>
         new(api.Authenticator is null ? _switch : Reply.Of(new AuthEnableResponse { Header = headers.At(0) }));
@@ -36,18 +38,18 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
             return EtcdStatus.UserEmpty;
         }
 
-        if (!NodeName.IsValid(request.Name) || request.Name == Authenticator.NameOfFile)
+        if (!TokenName.IsValid(request.Name) || request.Name == Authenticator.NameOfFile)
         {
-            return new EtcdStatus(StatusCode.InvalidArgument, $"raftcluster: '{request.Name}' is no name of a token: {NodeName.Form}");
+            return new EtcdStatus(StatusCode.InvalidArgument, $"raftcluster: '{request.Name}' is no name of a token: {TokenName.Form}");
         }
 
         var isByCertificate = request.Options?.NoPassword == true;
         if (!isByCertificate && request.Password.Length == 0)
         {
-            return _empty;
+            return request.HashedPassword.Length > 0 ? _hashed : _empty;
         }
 
-        var (hash, salt) = await Passwords.KeepAsync(
+        var (hash, salt) = await api.Passwords.KeepAsync(
             isByCertificate ? TokenRow.NewSecret() : request.Password, call.Deadline.Token);
         return await rows.EditAsync(
             call,
@@ -68,7 +70,7 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
 
     /// <summary>Lists the users.</summary>
     public async ValueTask<Reply> ListAsync(EtcdCall call, AuthUserListRequest request) =>
-        call.Refuse(Right.Admin) ?? await rows.ReadAsync(call, view =>
+        await rows.ReadAsync(call, view =>
         {
             var names = view.Range(SystemTables.Tokens, KeyRange.All, view.Position.Revision)
                 .Select(static row => Encoding.UTF8.GetString(row.Key.Span));
@@ -85,10 +87,10 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
     {
         if (request.Password.Length == 0)
         {
-            return _empty;
+            return request.HashedPassword.Length > 0 ? _hashed : _empty;
         }
 
-        var (hash, salt) = await Passwords.KeepAsync(request.Password, call.Deadline.Token);
+        var (hash, salt) = await api.Passwords.KeepAsync(request.Password, call.Deadline.Token);
         return await EditAsync(
             call,
             request.Name,
@@ -141,11 +143,16 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
             return EtcdStatus.RoleNotFound;
         }
 
+        if (user.Right == Right.Site)
+        {
+            return new EtcdStatus(StatusCode.FailedPrecondition, "raftcluster: the token of a site has no other role");
+        }
+
         // Each fixed role has the rights of those before it, so the greater one stays.
-        return user.On.IsEmpty || right is Right.Read or Right.Write
+        return user.On.IsEmpty || right is not Right.Admin
             ? RowEdit.Of(user with { Right = right > user.Right ? right : user.Right })
             : new EtcdStatus(StatusCode.FailedPrecondition,
-                $"raftcluster: the user is for some keys alone, and {role} is not about keys");
+                $"raftcluster: the user is for some keys alone, and {role} is for all: make the token anew");
     }
 
     private static RowEdit Revoke(TokenRow user, string role)
@@ -154,7 +161,8 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
         var rest = user with { Roles = user.Roles.RemoveAll(held => held.Name == role) };
         if (user.Right == AccessRows.FixedRightOf(role))
         {
-            return RowEdit.Of(rest with { Right = Right.Monitor, On = [] });
+            // The scopes stay, or the next fixed role would be for all rows.
+            return RowEdit.Of(rest with { Right = Right.Monitor });
         }
 
         return rest.Roles.Length < user.Roles.Length ? RowEdit.Of(rest) : EtcdStatus.RoleNotGranted;

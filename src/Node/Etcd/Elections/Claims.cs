@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using Google.Protobuf;
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Etcd.Leases;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Rows;
@@ -59,7 +60,7 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
         try
         {
             (claim, var refusal) = await EnterAsync(call, name, lease, value);
-            refusal ??= await WaitAsync(call, claim!, own);
+            refusal ??= await WaitAsync(call, claim!, own) ?? CheckToken(call, claim!);
             holds = refusal is null;
             return (holds ? claim : null, refusal);
         }
@@ -90,6 +91,18 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
     /// <summary>A claim's row with another value.</summary>
     public static RequestOp Put(ByteString key, long lease, ByteString value) =>
         new() { RequestPut = new PutRequest { Key = key, Lease = lease, Value = value } };
+
+    /// <summary>The caller's token may have ended, or lost its rights, while it waited.</summary>
+    private static EtcdStatus? CheckToken(EtcdCall call, Claim claim)
+    {
+        if (!call.TryRenew(out var now))
+        {
+            return EtcdStatus.InvalidToken;
+        }
+
+        var key = TouchedKeys.Row(TableNames.KeyValue, claim.Key.Memory, writes: true);
+        return EtcdRefusals.OfAny(now?.Require(key));
+    }
 
     private async ValueTask<(Claim? Claim, EtcdStatus? Refusal)> EnterAsync(EtcdCall call, ByteString name, long lease, ByteString value)
     {
@@ -129,7 +142,7 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
         call.Aborted.ThrowIfCancellationRequested();
         while (true)
         {
-            var (before, isThere, revision) = Look(claim, claim.Key.Memory[..length]);
+            var (before, isThere, revision) = await LookAsync(claim, claim.Key.Memory[..length], call.Aborted);
             if (!isThere)
             {
                 return EtcdStatus.ClaimLost;
@@ -160,16 +173,23 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
     }
 
     /// <summary>Finds the claim right before one, and whether that one is there still. What this node lacks yet can only come behind.</summary>
-    private (Row? Before, bool IsThere, long Revision) Look(Claim claim, ReadOnlyMemory<byte> prefix)
+    private async ValueTask<(Row? Before, bool IsThere, long Revision)> LookAsync(
+        Claim claim, ReadOnlyMemory<byte> prefix, CancellationToken aborted)
     {
         using var view = api.Session.Read();
         var revision = view.Position.Revision;
+        var pace = new Pace(api.LongReads);
         Row? before = null;
         foreach (var row in view.Range(TableNames.KeyValue, KeyRange.Prefix(prefix), revision))
         {
             before = row.Created < claim.Created && row.Created > (before?.Created ?? 0) ? row : before;
+            if (pace.IsOver)
+            {
+                await pace.GoOnAsync(aborted);
+            }
         }
 
+        await pace.EndAsync();
         return (before, view.Get(TableNames.KeyValue, claim.Key.Span, revision)?.Created == claim.Created, revision);
     }
 

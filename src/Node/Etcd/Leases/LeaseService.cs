@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Wire;
 using RaftCluster.Node.Rpc;
@@ -30,11 +31,6 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
     /// <summary>Makes a lease.</summary>
     public async ValueTask<Reply> GrantAsync(EtcdCall call, LeaseGrantRequest request)
     {
-        if (RequestAccess.OfLeaseUse(call, Right.Write, lease: 0) is not null)
-        {
-            return EtcdStatus.PermissionDenied;
-        }
-
         if (request.ID < 0)
         {
             return new EtcdStatus(StatusCode.InvalidArgument, "raftcluster: a lease's ID is above 0, or 0 to be given one");
@@ -46,7 +42,7 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
         }
 
         var ttl = Math.Max(request.TTL, EtcdLimits.ShortestLease);
-        var grant = new Operation.GrantLease(ttl * 1000, Owner: null) { Id = request.ID, IsLarge = true, On = LeaseScopes.OfMaker(call.Caller) };
+        var grant = new Operation.GrantLease(ttl * 1000, Owner: null) { Id = request.ID, IsLarge = true, On = LeaseScopes.OfMaker(call) };
         var (outcome, refusal) = await proposals.ProposeAsync(EntryCodec.EncodeTransaction(Transaction.Of(grant)), call);
         if (refusal == EtcdStatus.NotCapable)
         {
@@ -68,7 +64,7 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
     /// <summary>Ends a lease, and removes its rows.</summary>
     public async ValueTask<Reply> RevokeAsync(EtcdCall call, LeaseRevokeRequest request)
     {
-        if (await RefuseAsync(call, Right.Write, request.ID) is { } denied)
+        if (await RefuseAsync(call, LeaseUse.End, request.ID) is { } denied)
         {
             return denied;
         }
@@ -156,14 +152,27 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
 
         using var view = reads.Read();
         var answer = new LeaseLeasesResponse { Header = headers.At(view.Position.Revision) };
-        answer.Leases.AddRange(LeaseRecord.All(view).OrderBy(static lease => lease.Created).Select(static lease => new LeaseStatus { ID = lease.Id }));
+        var pace = new Pace(api.LongReads);
+        var found = new List<(long Created, long Id)>();
+        foreach (var lease in LeaseRecord.All(view))
+        {
+            found.Add((lease.Created, lease.Id));
+            if (pace.IsOver)
+            {
+                await pace.GoOnAsync(call.Aborted);
+            }
+        }
+
+        answer.Leases.AddRange(found.Order().Select(static lease => new LeaseStatus { ID = lease.Id }));
+        await pace.EndAsync();
         return call.Budget.Spend(answer.CalculateSize()) ?? Reply.Of(answer);
     }
 
     /// <summary>Tells what is left of a lease.</summary>
     public async ValueTask<Reply> LookAsync(EtcdCall call, LeaseTimeToLiveRequest request)
     {
-        if (await RefuseAsync(call, Right.Read, request.ID) is { } denied)
+        // As in etcd, the times alone are no secret.
+        if (request.Keys && await RefuseAsync(call, LeaseUse.Read, request.ID) is { } denied)
         {
             return denied;
         }
@@ -183,7 +192,7 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
 
     private async ValueTask<Reply> KeepAsync(EtcdCall call, long id)
     {
-        if (await RefuseAsync(call, Right.Write, id) is { } denied)
+        if (await RefuseAsync(call, LeaseUse.Renew, id) is { } denied)
         {
             return denied;
         }
@@ -202,7 +211,8 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
     private EtcdStatus? AddKeys(EtcdCall call, LeaseTimeToLiveResponse answer)
     {
         using var view = reads.Read();
-        foreach (var row in view.RowsOfLease(answer.ID).Where(static row => row.Table == TableNames.KeyValue))
+        foreach (var row in view.RowsOfLease(answer.ID)
+            .Where(row => row.Table == TableNames.KeyValue && RequestAccess.ShowsOfLease(call, row)))
         {
             if (call.Budget.Spend(AnswerBudget.RowCost + row.Key.Length) is { } refusal)
             {
@@ -222,10 +232,11 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
     /// <summary>
     /// Why the caller may not touch a lease: with others' rows on it, it would keep or remove what is not its own.
     /// </summary>
-    private async ValueTask<EtcdStatus?> RefuseAsync(EtcdCall call, Right right, long id)
+    private async ValueTask<EtcdStatus?> RefuseAsync(EtcdCall call, LeaseUse use, long id)
     {
         // Whose it is, a node that is behind can't tell.
         var late = call.Caller is { HasLimits: true } ? await reads.ConfirmAsync(call) : null;
-        return late ?? EtcdRefusals.OfAny(RequestAccess.OfLeaseUse(call, right, id));
+        return late ?? EtcdRefusals.OfAny(
+            use == LeaseUse.End ? RequestAccess.OfLeaseEnd(call, id) : RequestAccess.OfLeaseUse(call, use, id));
     }
 }

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
@@ -43,9 +44,15 @@ internal static class Compares
         }
     }
 
-    /// <summary>Whether a comparison holds in a read view.</summary>
-    public static bool Holds(IRowReader rows, Compare compare)
+    /// <summary>Whether a comparison holds in a read view. It takes turns with other long reads.</summary>
+    public static async ValueTask<bool> HoldsAsync(
+        IRowReader rows, Compare compare, Pace pace, CancellationToken aborted)
     {
+        if (pace.IsLate)
+        {
+            await pace.GoOnAsync(aborted);
+        }
+
         var revision = rows.Position.Revision;
         if (compare.RangeEnd.IsEmpty)
         {
@@ -59,6 +66,11 @@ internal static class Compares
             if (!Holds(compare, row))
             {
                 return false;
+            }
+
+            if (pace.IsOver)
+            {
+                await pace.GoOnAsync(row.Key.Length + row.Value.Length, aborted);
             }
         }
 

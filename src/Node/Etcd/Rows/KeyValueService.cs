@@ -89,7 +89,7 @@ internal sealed class KeyValueService(
     /// <summary>Drops history.</summary>
     public async ValueTask<Reply> CompactAsync(EtcdCall call, CompactionRequest request)
     {
-        if ((call.Refuse(Right.Admin) ?? await reads.ConfirmAsync(call)) is { } late)
+        if (await reads.ConfirmAsync(call) is { } late)
         {
             return late;
         }

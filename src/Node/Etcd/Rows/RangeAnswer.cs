@@ -49,7 +49,7 @@ internal static class RangeAnswer
     public static async ValueTask<EtcdStatus?> ReadAsync(
         RangeResponse answer, IRowReader rows, RangeRequest request, EtcdCall call, Pace pace)
     {
-        if (pace.IsOver)
+        if (pace.IsLate)
         {
             await pace.GoOnAsync(call.Aborted);
         }

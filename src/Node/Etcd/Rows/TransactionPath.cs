@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Wire;
 using RaftCluster.Node.Tables;
@@ -10,16 +11,35 @@ namespace RaftCluster.Node.Etcd.Rows;
 /// The operations that a transaction comes to as its comparisons decide now. etcd looks at all puts among them before it looks at
 /// ranges, and at nothing that is not done.
 /// </summary>
-internal static class TransactionPath
+internal sealed class TransactionPath
 {
-    /// <summary>Why a transaction can't be done; null when it can.</summary>
-    public static EtcdStatus? Check(IRowReader rows, TxnRequest request)
+    private readonly Dictionary<TxnRequest, bool> _succeeded = new(ReferenceEqualityComparer.Instance);
+    private readonly List<RequestOp> _operations = [];
+
+    private TransactionPath()
     {
-        var path = Of(rows, request).ToList();
-        return path.Select(operation => operation.RequestPut is { } put ? Check(rows, put) : null).FirstOrDefault(static fault => fault is not null)
-            ?? path.Select(operation => operation.RequestRange is { } range ? Check(rows, range) : null)
-                .FirstOrDefault(static fault => fault is not null);
     }
+
+    /// <summary>The operations that would be done, with those of nested transactions in their place.</summary>
+    public IReadOnlyList<RequestOp> Operations => _operations;
+
+    /// <summary>Decides each comparison on the way once, in turns with other long reads.</summary>
+    public static async ValueTask<TransactionPath> FindAsync(
+        IRowReader rows, TxnRequest request, Pace pace, CancellationToken aborted)
+    {
+        var path = new TransactionPath();
+        await path.FollowAsync(rows, request, pace, aborted);
+        return path;
+    }
+
+    /// <summary>Whether the comparisons of a transaction on the way hold.</summary>
+    public bool HasSucceeded(TxnRequest request) => _succeeded[request];
+
+    /// <summary>Why a transaction can't be done; null when it can.</summary>
+    public EtcdStatus? Check(IRowReader rows) =>
+        _operations.Select(operation => operation.RequestPut is { } put ? Check(rows, put) : null)
+            .Concat(_operations.Select(operation => operation.RequestRange is { } range ? Check(rows, range) : null))
+            .FirstOrDefault(static fault => fault is not null);
 
     /// <summary>Whether there is a lease; 0 stands for none, which is always there.</summary>
     public static bool HasLease(IRowReader rows, long lease) =>
@@ -38,8 +58,25 @@ internal static class TransactionPath
     public static IEnumerable<RequestOp> All(TxnRequest request) => request.Success.Concat(request.Failure)
         .SelectMany(static operation => operation.RequestTxn is { } inner ? All(inner) : [operation]);
 
-    /// <summary>The operations that would be done now.</summary>
-    public static IEnumerable<RequestOp> Of(IRowReader rows, TxnRequest request) =>
-        (request.Compare.All(compare => Compares.Holds(rows, compare)) ? request.Success : request.Failure)
-            .SelectMany(operation => operation.RequestTxn is { } inner ? Of(rows, inner) : [operation]);
+    private async ValueTask FollowAsync(IRowReader rows, TxnRequest request, Pace pace, CancellationToken aborted)
+    {
+        var succeeded = true;
+        for (var at = 0; succeeded && at < request.Compare.Count; at++)
+        {
+            succeeded = await Compares.HoldsAsync(rows, request.Compare[at], pace, aborted);
+        }
+
+        _succeeded[request] = succeeded;
+        foreach (var operation in succeeded ? request.Success : request.Failure)
+        {
+            if (operation.RequestTxn is { } inner)
+            {
+                await FollowAsync(rows, inner, pace, aborted);
+            }
+            else
+            {
+                _operations.Add(operation);
+            }
+        }
+    }
 }

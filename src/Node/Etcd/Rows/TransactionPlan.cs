@@ -51,7 +51,6 @@ internal sealed class TransactionPlan
                     otherwise = new TransactionPlan(request.RequestTxn.Failure, withReads);
                     var conditions = Conditions(request.RequestTxn);
                     _nestsTooMuch |= !Fits(conditions, then, otherwise);
-                    RemovesMany |= then.RemovesMany || otherwise.RemovesMany;
                     _operations.Add(new Operation.Choose(conditions, then.Operations, otherwise.Operations));
                     break;
             }
@@ -65,9 +64,6 @@ internal sealed class TransactionPlan
 
     /// <summary>What is done.</summary>
     public ImmutableArray<Operation> Operations => [.. _operations];
-
-    /// <summary>Whether it removes a range.</summary>
-    public bool RemovesMany { get; private set; }
 
     /// <summary>Whether a log entry has room for so many conditions and operations.</summary>
     public static bool Fits(ImmutableArray<Condition> conditions, TransactionPlan then, TransactionPlan otherwise) =>
@@ -142,7 +138,6 @@ internal sealed class TransactionPlan
             _operations.Add(new Operation.Range(TableNames.KeyValue, keys.Start, keys.End, int.MaxValue));
         }
 
-        RemovesMany = true;
         _operations.Add(new Operation.DeleteRange(TableNames.KeyValue, keys.Start, keys.End));
     }
 }

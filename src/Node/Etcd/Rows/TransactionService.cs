@@ -81,8 +81,10 @@ internal sealed class TransactionService(
         }
 
         using var rows = reads.Read();
-        var (refusal, pace) = (TransactionPath.Check(rows, request), new Pace(api.LongReads));
-        foreach (var range in TransactionPath.Of(rows, request).Select(HistoryReads.RangeOf))
+        var pace = new Pace(api.LongReads);
+        var path = await TransactionPath.FindAsync(rows, request, pace, call.Aborted);
+        var refusal = path.Check(rows);
+        foreach (var range in path.Operations.Select(HistoryReads.RangeOf))
         {
             if (refusal is null && range is not null && (all || range.Revision > 0))
             {
@@ -129,8 +131,17 @@ internal sealed class TransactionService(
             return EtcdStatus.TooManyOperations;
         }
 
-        var (transaction, removesMany) =
-            (EntryCodec.EncodeTransaction(whole), then.RemovesMany || otherwise.RemovesMany);
+        if (await WorkForWrites.CheckAsync(call, [whole], call.Deadline) is { } tooMuch)
+        {
+            // Its reads can be done outside the entry, but its comparisons can't.
+            var hasReads = TransactionPath.All(request).Any(static operation => operation.RequestRange is not null);
+            var status = EtcdRefusals.Of(tooMuch);
+            return status.IsTooMuchForEntry && !hasReads ? new EtcdStatus(status.Code, status.Text) : status;
+        }
+
+        // The leader judges the work again, because this node may lack the rows.
+        var removesMany = TransactionWork.WalksRanges(whole);
+        var transaction = EntryCodec.EncodeTransaction(whole);
         var (outcome, refusal) = await proposals.ProposeAsync(transaction, call, removesMany);
         if (removesMany && refusal == EtcdStatus.NotCapable)
         {
@@ -141,9 +152,8 @@ internal sealed class TransactionService(
         if (outcome is not Outcome.Transacted transacted)
         {
             // Where several things are wrong, clients of etcd expect to hear of the same one.
-            using var rows = reads.Read();
             var isOfPut = refusal == EtcdStatus.KeyNotFound || refusal == EtcdStatus.LeaseNotFound;
-            return (isOfPut ? TransactionPath.Check(rows, request) : null) ?? refusal!;
+            return (isOfPut ? await FindFaultAsync(call, request) : null) ?? refusal!;
         }
 
         var answers = new TransactionAnswer(transacted, later);
@@ -154,26 +164,36 @@ internal sealed class TransactionService(
             : EtcdStatus.AnswerLost;
     }
 
-    private async ValueTask<Reply> ReadTogetherAsync(EtcdCall call, TxnRequest request)
+    private async ValueTask<EtcdStatus?> FindFaultAsync(EtcdCall call, TxnRequest request)
     {
         using var rows = reads.Read();
-        if (TransactionPath.Check(rows, request) is { } missing)
+        var pace = new Pace(api.LongReads);
+        var fault = (await TransactionPath.FindAsync(rows, request, pace, call.Aborted)).Check(rows);
+        await pace.EndAsync();
+        return fault;
+    }
+
+    private async ValueTask<Reply> ReadTogetherAsync(EtcdCall call, TxnRequest request)
+    {
+        if (RangeService.RefuseMany(call) is { } full)
         {
-            return missing;
+            return full;
         }
 
+        using var rows = reads.Read();
         var pace = new Pace(api.LongReads);
         await pace.GoOnAsync(call.Aborted);
+        var path = await TransactionPath.FindAsync(rows, request, pace, call.Aborted);
         var answer = new TxnResponse { Header = headers.At(rows.Position.Revision) };
-        var refusal = RangeService.RefuseMany(call) ?? await ReadAsync(answer, rows, request, call, pace);
+        var refusal = path.Check(rows) ?? await ReadAsync(answer, rows, request, path, call, pace);
         await pace.EndAsync();
         return refusal ?? Reply.Of(answer);
     }
 
     private static async ValueTask<EtcdStatus?> ReadAsync(
-        TxnResponse answer, IRowReader rows, TxnRequest request, EtcdCall call, Pace pace)
+        TxnResponse answer, IRowReader rows, TxnRequest request, TransactionPath path, EtcdCall call, Pace pace)
     {
-        answer.Succeeded = request.Compare.All(compare => Compares.Holds(rows, compare));
+        answer.Succeeded = path.HasSucceeded(request);
         foreach (var operation in answer.Succeeded ? request.Success : request.Failure)
         {
             var (response, header) = (new ResponseOp(), new ResponseHeader());
@@ -181,7 +201,7 @@ internal sealed class TransactionService(
             if (operation.RequestTxn is { } inner)
             {
                 response.ResponseTxn = new TxnResponse { Header = header };
-                refusal = await ReadAsync(response.ResponseTxn, rows, inner, call, pace);
+                refusal = await ReadAsync(response.ResponseTxn, rows, inner, path, call, pace);
             }
             else
             {

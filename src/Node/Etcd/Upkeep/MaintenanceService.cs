@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.IO.Hashing;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Rows;
 using RaftCluster.Node.Etcd.Wire;
@@ -33,6 +34,8 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
             Version = api.Options.EtcdVersion.ToString(),
             DbSize = bytes,
             DbSizeInUse = bytes,
+            DbSizeQuota = api.Space?.Room is { } room ? bytes + Math.Max(0, room.Free - room.Reserve - room.Working) : 0,
+            DowngradeInfo = new DowngradeInfo(),
             Leader = status.Leader is { } leads ? EtcdHeaders.IdOf(leads.Id) : 0,
             RaftIndex = (ulong)status.CommitIndex,
             RaftTerm = (ulong)status.Term,
@@ -78,47 +81,33 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
 
     /// <summary>Has nothing to do: room is given back all the time.</summary>
     public ValueTask<Reply> DefragmentAsync(EtcdCall call, DefragmentRequest request) =>
-        new(call.Refuse(Right.Admin) is { } denied ? denied : Reply.Of(new DefragmentResponse { Header = Header() }));
+        new(Reply.Of(new DefragmentResponse { Header = Header() }));
 
     /// <summary>The hash of all rows, which nodes at the same revision share.</summary>
-    public ValueTask<Reply> HashAsync(EtcdCall call, HashRequest request)
+    public async ValueTask<Reply> HashAsync(EtcdCall call, HashRequest request)
     {
-        if (call.Refuse(Right.Admin) is { } denied)
-        {
-            return new(denied);
-        }
-
         using var rows = api.Session.Read();
-        return new(Reply.Of(new HashResponse { Header = headers.At(rows.Position.Revision), Hash = HashOf(rows, rows.Position.Revision) }));
+        var hash = await HashOfAsync(rows, rows.Position.Revision, call.Aborted);
+        return Reply.Of(new HashResponse { Header = headers.At(rows.Position.Revision), Hash = hash });
     }
 
     /// <summary>The hash of the rows as they were at a revision.</summary>
-    public ValueTask<Reply> HashRowsAsync(EtcdCall call, HashKVRequest request)
+    public async ValueTask<Reply> HashRowsAsync(EtcdCall call, HashKVRequest request)
     {
-        if (call.Refuse(Right.Admin) is { } denied)
-        {
-            return new(denied);
-        }
-
         using var rows = api.Session.Read();
         var revision = request.Revision > 0 ? request.Revision : rows.Position.Revision;
-        return new(RangeAnswer.CheckRevision(rows, revision) is { } missing ? missing : Reply.Of(new HashKVResponse
+        return RangeAnswer.CheckRevision(rows, revision) ?? Reply.Of(new HashKVResponse
         {
             Header = headers.At(rows.Position.Revision),
-            Hash = HashOf(rows, revision),
+            Hash = await HashOfAsync(rows, revision, call.Aborted),
             CompactRevision = rows.OldestRevision,
             HashRevision = revision,
-        }));
+        });
     }
 
     /// <summary>Hands the leadership over. A client asks the leader itself.</summary>
     public async ValueTask<Reply> MoveLeaderAsync(EtcdCall call, MoveLeaderRequest request)
     {
-        if (call.Refuse(Right.Admin) is { } denied)
-        {
-            return denied;
-        }
-
         if (api.Consensus.Leadership.Role != Role.Leader)
         {
             return EtcdStatus.NotLeader;
@@ -147,23 +136,29 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
 
     private ResponseHeader Header() => headers.At(api.Store.Applied.Revision);
 
-    private static uint HashOf(IRowReader rows, long revision)
+    private async ValueTask<uint> HashOfAsync(IRowReader rows, long revision, CancellationToken aborted)
     {
         var hash = new Crc32();
         // Tools take 0 for no hash, which is what no rows would come to.
         hash.Append("kv"u8);
-        Span<byte> numbers = stackalloc byte[8 * 4];
+        var numbers = new byte[8 * 4];
+        var pace = new Pace(api.LongReads);
         foreach (var row in rows.Range(TableNames.KeyValue, KeyRange.All, revision))
         {
             BinaryPrimitives.WriteInt64LittleEndian(numbers, row.Created);
-            BinaryPrimitives.WriteInt64LittleEndian(numbers[8..], row.Revision);
-            BinaryPrimitives.WriteInt64LittleEndian(numbers[16..], row.Version);
-            BinaryPrimitives.WriteInt64LittleEndian(numbers[24..], row.Lease);
+            BinaryPrimitives.WriteInt64LittleEndian(numbers.AsSpan(8), row.Revision);
+            BinaryPrimitives.WriteInt64LittleEndian(numbers.AsSpan(16), row.Version);
+            BinaryPrimitives.WriteInt64LittleEndian(numbers.AsSpan(24), row.Lease);
             hash.Append(row.Key.Span);
             hash.Append(row.Value.Span);
             hash.Append(numbers);
+            if (pace.IsLate)
+            {
+                await pace.GoOnAsync(aborted);
+            }
         }
 
+        await pace.EndAsync();
         return hash.GetCurrentHashAsUInt32();
     }
 }

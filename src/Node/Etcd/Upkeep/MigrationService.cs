@@ -1,4 +1,3 @@
-using RaftCluster.Node.Api;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Wire;
 using RaftCluster.Node.Rpc;
@@ -21,7 +20,7 @@ internal sealed class MigrationService(EtcdProposals proposals)
     /// <summary>Writes changes in their order, up to the first revision that is refused.</summary>
     public async ValueTask<Reply> ImportAsync(EtcdCall call, ImportRequest request)
     {
-        if ((call.Refuse(Right.Admin) ?? Check(request, call.Node.Options.EtcdMaxRequest)) is { } fault)
+        if (Check(request, call.Node.Options.EtcdMaxRequest) is { } fault)
         {
             return fault;
         }

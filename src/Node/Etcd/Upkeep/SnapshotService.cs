@@ -23,11 +23,6 @@ internal sealed class SnapshotService(NodeServices api, EtcdHeaders headers)
     /// <summary>Sends the file, and behind it the SHA-256 of its bytes, which etcd's tools look for.</summary>
     public async ValueTask<EtcdStatus> SaveAsync(EtcdCall call, IEtcdStream stream)
     {
-        if (call.Refuse(Right.Admin) is { } denied)
-        {
-            return denied;
-        }
-
         using (call.Deadline.EndWith(call.Aborted))
         {
             var (request, fault) = await stream.ReadAsync(SnapshotRequest.Parser, call.Deadline.Token);

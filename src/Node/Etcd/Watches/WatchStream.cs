@@ -228,6 +228,7 @@ internal sealed class WatchStream(NodeServices api, EtcdHeaders headers, EtcdPro
 
         var id = request.WatchId;
         var refusal = call.RefuseRead(KeyRanges.Of(request.Key, request.RangeEnd)) is not null ? _denied
+            : request.StartRevision < 0 ? EtcdStatus.Compacted.Text
             : _watches.Count >= EtcdLimits.MostWatches ? EtcdStatus.TooManyRequests.Text
             : !request.RangeEnd.IsEmpty && KeyRanges.Of(request.Key, request.RangeEnd) is { End.IsEmpty: false } keys
                 && keys.Start.Span.SequenceCompareTo(keys.End.Span) >= 0 ? "mvcc: watcher range is empty"

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Etcd.Access;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Rpc;
@@ -14,8 +15,11 @@ internal abstract class EtcdMethod : RpcMethod
     /// <summary>What the audit log calls it, if it is for administrators and written there; otherwise null.</summary>
     public string? Action { get; set; }
 
+    /// <summary>The least right that a client needs for it.</summary>
+    public Right Needs { get; set; } = Permissions.Administer;
+
     /// <summary>Whether a client needs no token for it.</summary>
-    public bool IsOpen { get; init; }
+    public bool IsOpen => Needs == Permissions.Public;
 
     /// <summary>Whether it shows that a client keeps revisions or leases.</summary>
     public bool ShowsUse { get; set; }
@@ -42,7 +46,7 @@ internal sealed class UnaryMethod<T>(MessageParser<T> parser, Func<EtcdCall, T, 
     private ValueTask<Reply> AnswerAsync(EtcdCall call, T request) => Action is null ? answer(call, request) : AuditAsync(call, request);
 
     private ValueTask<Reply> AuditAsync(EtcdCall call, T request) =>
-        new EtcdAudit(call.Http).AnswerAsync(call, this, request, () => answer(call, request));
+        new EtcdAudit(call.Http).AnswerAsync(this, request, () => answer(call, request));
 
     private async ValueTask<Reply> ReceiveAsync(EtcdCall call, IEtcdStream stream)
     {
@@ -72,5 +76,5 @@ internal sealed class StreamMethod(Func<EtcdCall, IEtcdStream, ValueTask<EtcdSta
     public override async ValueTask<Reply> AnswerAsync(EtcdCall call, IEtcdStream stream) => Action is null
         ? await answer(call, stream)
         : await new EtcdAudit(call.Http).AnswerAsync(
-            call, this, new SnapshotRequest(), async () => await answer(call, stream));
+            this, new SnapshotRequest(), async () => await answer(call, stream));
 }

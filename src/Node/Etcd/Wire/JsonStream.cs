@@ -31,7 +31,12 @@ internal sealed class JsonStream(
             return (null, refusal);
         }
 
-        return _rest!.Value.Span.Trim(" \t\r\n"u8).IsEmpty ? (null, null) : Parse<T>(parser.ParseFrom([]).Descriptor);
+        var rest = _rest!.Value;
+        var (message, fault) = ParseNext(ref rest, parser);
+        _rest = rest;
+
+        // As in etcd, a call without a body has the empty request.
+        return message is null && fault is null && !isStream ? (parser.ParseFrom([]), null) : (message, fault);
     }
 
     /// <inheritdoc/>
@@ -82,6 +87,12 @@ internal sealed class JsonStream(
             response.ContentType = "application/json";
         }
 
+        response.BodyWriter.Write(Format(status, isStream).Span);
+    }
+
+    /// <summary>A status as the gateway writes it.</summary>
+    public static ReadOnlyMemory<byte> Format(EtcdStatus status, bool isStream)
+    {
         var body = new ArrayBufferWriter<byte>(256);
         using (var json = new Utf8JsonWriter(body, JsonText.Options))
         {
@@ -104,7 +115,7 @@ internal sealed class JsonStream(
             json.WriteEndObject();
         }
 
-        response.BodyWriter.Write(body.WrittenSpan);
+        return body.WrittenMemory;
     }
 
     /// <summary>Receives the body, unless it is longer than any request that is taken.</summary>
@@ -128,23 +139,28 @@ internal sealed class JsonStream(
         return null;
     }
 
-    /// <summary>Reads the next value of the body: clients send several to a method that streams.</summary>
-    private (T? Message, EtcdStatus? Fault) Parse<T>(Google.Protobuf.Reflection.MessageDescriptor descriptor)
+    /// <summary>Takes the first of some JSON messages. Neither a message nor a fault means that none is left.</summary>
+    public static (T? Message, EtcdStatus? Fault) ParseNext<T>(ref ReadOnlyMemory<byte> rest, MessageParser<T> parser)
         where T : class, IMessage<T>
     {
+        if (rest.Span.Trim(" \t\r\n"u8).IsEmpty)
+        {
+            return (null, null);
+        }
+
         try
         {
-            var reader = new Utf8JsonReader(_rest!.Value.Span, new JsonReaderOptions { AllowMultipleValues = true });
+            var reader = new Utf8JsonReader(rest.Span, new JsonReaderOptions { AllowMultipleValues = true });
             _ = reader.Read();
             reader.Skip();
             var end = (int)reader.BytesConsumed;
-            var text = Encoding.UTF8.GetString(_rest.Value.Span[..end]);
-            _rest = _rest.Value[end..];
-            return ((T)GatewayJson.Parse(text, descriptor), null);
+            var text = Encoding.UTF8.GetString(rest.Span[..end]);
+            rest = rest[end..];
+            return ((T)GatewayJson.Parse(text, parser.ParseFrom([]).Descriptor), null);
         }
         catch (Exception malformed) when (malformed is JsonException or InvalidProtocolBufferException or InvalidJsonException or FormatException)
         {
-            _rest = ReadOnlyMemory<byte>.Empty;
+            rest = ReadOnlyMemory<byte>.Empty;
             return (null, new EtcdStatus(StatusCode.InvalidArgument, malformed.Message));
         }
     }

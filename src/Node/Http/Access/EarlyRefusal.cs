@@ -55,12 +55,6 @@ internal static class EarlyRefusal
         ? null
         : RequestAccess.OfLocks(caller, query.TakeBytes("prefix"));
 
-    /// <summary>Of a lease.</summary>
-    public static Problem? OfLease(Call call, Caller caller) =>
-        !HttpMethods.IsPut(call.Method) ? RequestAccess.OfLeaseReadOrEnd(caller)
-        : LeasePath.Read(call, out var id) is null ? RequestAccess.OfLease(call, caller, id)
-        : null;
-
     /// <summary>Of what is told by the request's body, or is about no rows.</summary>
     public static Problem? OfNone(Call call, Caller caller) => null;
 

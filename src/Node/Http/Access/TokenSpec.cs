@@ -19,7 +19,8 @@ internal static class TokenSpec
         .Described(
             "The rows that it is limited to: orders for a table, kv/app/ for keys that begin so, $locks/app/ for locks. Absent for all.");
 
-    private static readonly Parameter _name = InPath("name", Identifier, "The token's name.");
+    private static readonly Parameter _name = InPath(
+        "name", Text.Matching("^[A-Za-z0-9_.:@-]{1,64}$"), "The token's name.");
 
     private static readonly Schema _token = Named("Token", ObjectOf(
         Required("name", Text),

@@ -29,6 +29,11 @@ internal static class NodeView
     /// <summary>Answers <c>GET /v1/node/log</c>.</summary>
     public static ValueTask AnswerLogAsync(Call call)
     {
+        if (call.Caller is { IsLimited: true } limited)
+        {
+            return call.RefuseAsync(limited.Beyond("the log, which names others' keys, tokens and addresses"));
+        }
+
         var stated = call.Query.Take("lines");
         if ((stated is null ? LogRing.Kept : Numbers.Read(stated, 1, LogRing.Kept)) is not { } lines)
         {

@@ -31,7 +31,7 @@ internal static class GrantLease
             return;
         }
 
-        await WritePath.RunAsync(call, new LeaseGrant(grant with { On = LeaseScopes.OfMaker(call.Caller) }), body);
+        await WritePath.RunAsync(call, new LeaseGrant(grant with { On = LeaseScopes.OfMaker(call) }), body);
     }
 
     private static Problem? Read(byte[] body, out Operation.GrantLease grant)

@@ -1,0 +1,27 @@
+namespace RaftCluster.Node.Api;
+
+/// <summary>
+/// The least right for each kind of request, in any protocol. HTTP's routes and etcd's methods each name their line,
+/// and it is checked before their bodies are read. <see cref="RequestAccess"/> then checks the rows that they touch.
+/// </summary>
+internal static class Permissions
+{
+    /// <summary>Probes, static files, and logging in.</summary>
+    public const Right Public = Right.None;
+
+    /// <summary>The state of nodes and members, alarms, metrics, and the caller's own roles.</summary>
+    public const Right SeeCluster = Right.Monitor;
+
+    /// <summary>Rows, changes, definitions, leases and locks. A transaction's writes are checked with its keys.</summary>
+    public const Right Read = Right.Read;
+
+    /// <summary>Changes of rows, leases and locks.</summary>
+    public const Right Write = Right.Write;
+
+    /// <summary>Tables, members, tokens, history and backups, and whatever names no other line.</summary>
+    public const Right Administer = Right.Admin;
+
+    /// <summary>Rejects a caller that has this right for no rows at all, by its token or by any role.</summary>
+    public static Problem? Check(Caller caller, Right needed) =>
+        caller.AsReader().Right >= needed || caller.AsWriter().Right >= needed ? null : caller.Require(needed);
+}

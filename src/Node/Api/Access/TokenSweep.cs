@@ -1,0 +1,88 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consistency;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>
+/// Removes expired tokens while this node leads. The latest ones stay for a day, so that their holders are told that
+/// they have expired.
+/// </summary>
+internal sealed class TokenSweep : IAsyncDisposable
+{
+    /// <summary>How many expired tokens stay at most.</summary>
+    public const int MaximumKept = 100;
+
+    private static readonly TimeSpan _keptFor = TimeSpan.FromDays(1);
+    private static readonly TimeSpan _interval = TimeSpan.FromSeconds(30);
+
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly Task _running;
+
+    /// <summary>Starts.</summary>
+    public TokenSweep(NodeServices node) => _running = WhileLeading.RunAsync(
+        "expired tokens", node.Consensus, (_, over) => RunAsync(node, over), node.Consensus.Fail, _stopping.Token);
+
+    /// <summary>Removes the tokens that are due at a moment. One that is replaced meanwhile stays.</summary>
+    public static async Task SweepAsync(NodeServices node, DateTimeOffset now, CancellationToken over)
+    {
+        var due = (await FindExpiredAsync(node, now, over)).OrderByDescending(static token => token.Expires)
+            .Where((token, newer) => newer >= MaximumKept || now - token.Expires >= _keptFor);
+        foreach (var some in due.Chunk(Transaction.MaximumOperations))
+        {
+            var removal = new Transaction(
+                [],
+                [.. some.Select(static token => Condition.OnNumber(
+                    SystemTables.Tokens, token.Key, ConditionSubject.Revision, Comparison.Equal, token.Revision))],
+                [.. some.Select(static token => new Operation.Delete(SystemTables.Tokens, token.Key))],
+                []);
+            var entry = EntryCodec.EncodeTransaction(removal);
+            if (await node.Consensus.ProposeAsync(entry, Durability.Quorum, over) is not Proposal.Done)
+            {
+                return;
+            }
+        }
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync();
+        await _running;
+        _stopping.Dispose();
+    }
+
+    private static async Task RunAsync(NodeServices node, CancellationToken over)
+    {
+        using var timer = new PeriodicTimer(_interval, node.Time);
+        while (await timer.WaitForNextTickAsync(over))
+        {
+            await SweepAsync(node, node.Consensus.Clock.GetUtcNow(), over);
+        }
+    }
+
+    private static async Task<List<Expired>> FindExpiredAsync(
+        NodeServices node, DateTimeOffset now, CancellationToken over)
+    {
+        using var rows = node.Store.Read();
+        var pace = new Pace(node.LongReads);
+        var expired = new List<Expired>();
+        foreach (var row in rows.Range(SystemTables.Tokens, KeyRange.All, rows.Position.Revision))
+        {
+            if (TokenRow.Read(row.Value).Expires is { } end && end <= now)
+            {
+                expired.Add(new Expired(row.Key.ToArray(), row.Revision, end));
+            }
+
+            if (pace.IsOver)
+            {
+                await pace.GoOnAsync(over);
+            }
+        }
+
+        await pace.EndAsync();
+        return expired;
+    }
+
+    private sealed record Expired(byte[] Key, long Revision, DateTimeOffset Expires);
+}

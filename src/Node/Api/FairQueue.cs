@@ -1,0 +1,140 @@
+namespace RaftCluster.Node.Api;
+
+/// <summary>
+/// Admits work while its cost fits, and shares the turns between lanes by their costs (start-time fair queuing). So a
+/// lane that asks for little passes the backlog of others, and no lane starves. Work that exceeds the capacity goes alone.
+/// </summary>
+/// <typeparam name="TLane">Names who shares a lane, in which the first comes first.</typeparam>
+/// <param name="capacity">The cost of all that is admitted at once.</param>
+internal sealed class FairQueue<TLane>(long capacity)
+    where TLane : notnull
+{
+    private readonly Lock _gate = new();
+    private readonly Dictionary<TLane, Lane> _lanes = [];
+    private long _admitted;
+    private long _virtualTime;
+    private long _arrivals;
+
+    /// <summary>How many wait for a turn.</summary>
+    public int Waiting
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _lanes.Values.Sum(static lane => lane.Waiters.Count);
+            }
+        }
+    }
+
+    /// <summary>Waits for a turn, which <see cref="Leave"/> must end.</summary>
+    /// <returns>False when the wait was cancelled first.</returns>
+    public async ValueTask<bool> EnterAsync(TLane name, long cost, CancellationToken cancellation)
+    {
+        LinkedListNode<Waiter> place;
+        lock (_gate)
+        {
+            if (_lanes.Count == 0 && Fits(cost))
+            {
+                _admitted += cost;
+                return true;
+            }
+
+            if (!_lanes.TryGetValue(name, out var lane))
+            {
+                _lanes[name] = lane = new Lane();
+            }
+
+            lane.Start = Math.Max(lane.Start, _virtualTime);
+            place = lane.Waiters.AddLast(new Waiter(cost, ++_arrivals));
+            Admit();
+        }
+
+        await using var registration = cancellation.Register(() => Cancel(place));
+        return await place.Value.Task;
+    }
+
+    /// <summary>Ends a turn.</summary>
+    public void Leave(long cost)
+    {
+        lock (_gate)
+        {
+            _admitted -= cost;
+            Admit();
+        }
+    }
+
+    private bool Fits(long cost) => _admitted == 0 || _admitted + cost <= capacity;
+
+    private void Cancel(LinkedListNode<Waiter> place)
+    {
+        lock (_gate)
+        {
+            if (place.List is { } waiters)
+            {
+                waiters.Remove(place);
+                place.Value.SetResult(false);
+                Admit();
+            }
+        }
+    }
+
+    private void Admit()
+    {
+        while (FindNext() is { Waiters.First.Value: var waiter } lane)
+        {
+            if (!Fits(waiter.Cost))
+            {
+                return;
+            }
+
+            lane.Waiters.RemoveFirst();
+            _admitted += waiter.Cost;
+            _virtualTime = lane.Start;
+            lane.Start += waiter.Cost;
+            waiter.SetResult(true);
+        }
+
+        // Nobody waits, so nobody is owed a turn.
+        _lanes.Clear();
+    }
+
+    /// <summary>The lane that has had the least. Of equal ones it is the latest to ask, which has no backlog.</summary>
+    private Lane? FindNext()
+    {
+        Lane? next = null;
+        foreach (var (name, lane) in _lanes)
+        {
+            if (lane.Waiters.Count > 0)
+            {
+                next = next is null || lane.IsBefore(next) ? lane : next;
+            }
+            else if (lane.Start <= _virtualTime)
+            {
+                _lanes.Remove(name);
+            }
+        }
+
+        return next;
+    }
+
+    private sealed class Lane
+    {
+        public LinkedList<Waiter> Waiters { get; } = [];
+
+        /// <summary>The virtual time at which its next turn is due.</summary>
+        public long Start { get; set; }
+
+        public bool IsBefore(Lane other) => Start == other.Start
+            ? Waiters.First!.Value.Arrival > other.Waiters.First!.Value.Arrival
+            : Start < other.Start;
+    }
+
+    private sealed class Waiter(long cost, long arrival)
+        : TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously)
+    {
+        public long Cost => cost;
+
+        public long Arrival => arrival;
+    }
+}

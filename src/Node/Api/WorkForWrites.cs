@@ -1,0 +1,90 @@
+using RaftCluster.Node.Consistency;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>
+/// Whether a node takes a write, as far as processor time goes. All nodes apply one entry after the other, so a
+/// transaction that takes long stops every write of the cluster.
+/// </summary>
+internal static class WorkForWrites
+{
+    private static readonly Problem _tooMuch = new(
+        ProblemCode.TooLarge,
+        "the comparisons, ranges and repeated changes of this write would go through more than 1,000,000 rows "
+        + "together, where a long row counts as several; nothing was done: use fewer or smaller ranges, or "
+        + "several requests");
+
+    /// <summary>The checks of a write did not get their turn in time.</summary>
+    public static Problem Busy { get; } = new(
+        ProblemCode.Overloaded, "this node could not check the write in time, among other long reads; nothing was done")
+    {
+        Retryable = true,
+    };
+
+    /// <summary>Measures the transactions of a request in turns with other long reads, and notes their work.</summary>
+    /// <returns>Why they must not be proposed; null when they may.</returns>
+    public static async ValueTask<Problem?> CheckAsync(
+        RequestContext request, IReadOnlyList<Transaction> transactions, Deadline deadline)
+    {
+        if (!TransactionWork.MayTakeLong(transactions))
+        {
+            return null;
+        }
+
+        using var rows = request.Node.Store.Read();
+        var work = new TransactionWork(rows);
+        var pace = new Pace(request.Node.LongReads);
+        Problem? problem = null;
+        foreach (var _ in transactions.SelectMany(work.Add))
+        {
+            if (work.Limited > TransactionWork.Maximum || deadline.IsOver)
+            {
+                problem = deadline.IsOver ? Busy : _tooMuch;
+                break;
+            }
+
+            if (pace.IsLate)
+            {
+                await pace.GoOnAsync(request.Aborted);
+            }
+        }
+
+        await pace.EndAsync();
+        request.Work = work.Total;
+        return problem;
+    }
+
+    /// <summary>The same for transactions as clients state them. One that can't be bound is refused later.</summary>
+    public static ValueTask<Problem?> CheckInputsAsync(
+        RequestContext request, IReadOnlyList<TransactionInput> inputs, Deadline deadline)
+    {
+        if (inputs.All(IsPlain))
+        {
+            return default;
+        }
+
+        var transactions = new List<Transaction>();
+        using (var rows = request.Node.Store.Read())
+        {
+            foreach (var input in inputs)
+            {
+                if (IsPlain(input))
+                {
+                    // Binding would add the defaults of all rows, and hold them together.
+                    transactions.Add(Transaction.Of([.. input.Then.Select(static operation => operation.Stated)]));
+                }
+                else if (TransactionWrite.Bind(request, input, rows, out var transaction) is null)
+                {
+                    transactions.Add(transaction);
+                }
+            }
+        }
+
+        return CheckAsync(request, transactions, deadline);
+    }
+
+    private static bool IsPlain(TransactionInput input) =>
+        input.If.IsEmpty && input.Else.IsEmpty
+        && input.Then.All(static operation => operation.Stated is Operation.Put or Operation.Delete or Operation.Get);
+}

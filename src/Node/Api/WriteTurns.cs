@@ -1,0 +1,113 @@
+using RaftCluster.Node.Consensus;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>
+/// Keeps large or slow writes out of the queues of consensus, where the first comes first, until it is their turn. So a
+/// small write never has more than two entries of them before it, and each token gets an equal share of the turns.
+/// </summary>
+internal sealed class WriteTurns
+{
+    /// <summary>The cost up to which a write needs no turn.</summary>
+    public const int Small = 4 << 10;
+
+    /// <summary>One full entry is under way, and the next is ready.</summary>
+    private const int Capacity = 2 << 20;
+
+    /// <summary>A token's writes above this cost have a lane of their own, so that its other ones pass them.</summary>
+    private const int Large = 128 << 10;
+
+    /// <summary>Walking a row takes about as long as committing so many bytes.</summary>
+    private const int BytesPerRow = 16;
+
+    private static readonly TimeSpan _maximumWaitForVoters = TimeSpan.FromMilliseconds(500);
+
+    private readonly FairQueue<(string? Token, bool IsLarge)> _queue = new(Capacity);
+
+    /// <summary>How many writes wait for a turn.</summary>
+    public int Waiting => _queue.Waiting;
+
+    /// <summary>Whether a request's write of so many bytes needs a turn.</summary>
+    public static bool IsNeeded(RequestContext request, long bytes) => CostOf(request, bytes) > Small;
+
+    /// <summary>Proposes a transaction on this node, in its turn.</summary>
+    public ValueTask<Proposal> ProposeAsync(
+        RequestContext request, ReadOnlyMemory<byte> transaction, CancellationToken cancellation) =>
+        IsNeeded(request, transaction.Length)
+            ? ProposeInTurnAsync(request, transaction, cancellation)
+            : request.Node.Consensus.ProposeAsync(transaction, request.Options.Durability, cancellation);
+
+    /// <summary>Has another node, which leads, propose transactions in their turn.</summary>
+    public ValueTask<Proposal[]?> ProposeToAsync(
+        RequestContext request, Member leader, IReadOnlyList<ReadOnlyMemory<byte>> transactions, Deadline deadline)
+    {
+        var bytes = 0L;
+        for (var at = 0; at < transactions.Count; at++)
+        {
+            bytes += transactions[at].Length;
+        }
+
+        return IsNeeded(request, bytes)
+            ? ProposeToInTurnAsync(request, leader, transactions, bytes, deadline)
+            : request.Node.Consensus.ProposeToAsync(leader, transactions, deadline.LeftForLeader, deadline.Token);
+    }
+
+    /// <summary>Proposes something in its turn.</summary>
+    /// <param name="request">The request.</param>
+    /// <param name="bytes">How long its transactions are.</param>
+    /// <param name="propose">Proposes them, and must take no further turn.</param>
+    /// <param name="timedOut">Makes the result when the turn does not come in time.</param>
+    /// <param name="cancellation">Cancelled when the request's time is over.</param>
+    public async ValueTask<T> RunAsync<T>(
+        RequestContext request, long bytes, Func<Task<T>> propose, Func<T> timedOut, CancellationToken cancellation)
+    {
+        var cost = CostOf(request, bytes);
+        if (!await _queue.EnterAsync((request.Caller?.Name, cost > Large), cost, cancellation))
+        {
+            return timedOut();
+        }
+
+        Task<T> proposing;
+        try
+        {
+            proposing = propose();
+
+            // A write that waits for a voter which is down is committed long since, and must not hold up others.
+            Task inTurn = request.Options.Durability == Durability.All
+                ? proposing.WaitAsync(_maximumWaitForVoters, request.Node.Time, CancellationToken.None)
+                : proposing;
+            await inTurn.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+        finally
+        {
+            _queue.Leave(cost);
+        }
+
+        return await proposing;
+    }
+
+    private static long CostOf(RequestContext request, long bytes) => bytes + (request.Work * BytesPerRow);
+
+    private ValueTask<Proposal> ProposeInTurnAsync(
+        RequestContext request, ReadOnlyMemory<byte> transaction, CancellationToken cancellation) =>
+        RunAsync(
+            request,
+            transaction.Length,
+            () => request.Node.Consensus.ProposeAsync(transaction, request.Options.Durability, cancellation).AsTask(),
+            static () => new Proposal.Overloaded(),
+            cancellation);
+
+    private ValueTask<Proposal[]?> ProposeToInTurnAsync(
+        RequestContext request,
+        Member leader,
+        IReadOnlyList<ReadOnlyMemory<byte>> transactions,
+        long bytes,
+        Deadline deadline) =>
+        RunAsync<Proposal[]?>(
+            request,
+            bytes,
+            () => request.Node.Consensus.ProposeToAsync(leader, transactions, deadline.LeftForLeader, deadline.Token)
+                .AsTask(),
+            () => [.. transactions.Select(static _ => new Proposal.Overloaded())],
+            deadline.Token);
+}

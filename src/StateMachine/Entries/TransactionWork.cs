@@ -1,0 +1,179 @@
+using System.Collections.Immutable;
+using System.Text;
+
+namespace RaftCluster.StateMachine;
+
+/// <summary>
+/// Estimates how long every node will work when it applies some transactions, before they are proposed. The unit is one
+/// short row of a walk, about a microsecond; a long row counts by its length. Both branches count.
+/// </summary>
+/// <param name="rows">The rows as they are now.</param>
+public sealed class TransactionWork(IRowReader rows)
+{
+    /// <summary>The limit of <see cref="Limited"/> for one request.</summary>
+    public const long Maximum = 1_000_000;
+
+    /// <summary>So many conditions and rewrites are quick even on the longest rows.</summary>
+    public const int FewVisits = 8;
+
+    private const int BytesPerUnit = 2048;
+    private const int ParsedBytesPerUnit = 256;
+
+    private readonly Dictionary<(string Table, string Key), VisitedRow> _visited = [];
+    private readonly List<Operation.DeleteRange> _deletes = [];
+
+    /// <summary>All work so far.</summary>
+    public long Total { get; private set; }
+
+    /// <summary>
+    /// The work that a short request can multiply. It lacks the first visit of each row that is named, and the first
+    /// removal of each range, which other limits bound.
+    /// </summary>
+    public long Limited { get; private set; }
+
+    /// <summary>Whether a transaction walks a range, so that only the newest rows tell its work.</summary>
+    public static bool WalksRanges(Transaction transaction) =>
+        WalksRanges(transaction.If, transaction.Then, transaction.Else);
+
+    /// <summary>Whether some transactions could take long, with some rows. This reads none.</summary>
+    public static bool MayTakeLong(IReadOnlyList<Transaction> transactions) =>
+        transactions.Any(WalksRanges) || transactions.Sum(static one => VisitsOf(one.If, one.Then, one.Else)) > FewVisits;
+
+    /// <summary>Counts a transaction, a row in each step. The caller stops when it has seen enough.</summary>
+    public IEnumerable<bool> Add(Transaction transaction) => Add(transaction.If, transaction.Then, transaction.Else);
+
+    private static bool WalksRanges(
+        ImmutableArray<Condition> conditions, ImmutableArray<Operation> then, ImmutableArray<Operation> otherwise) =>
+        conditions.Any(static condition => condition.End is not null) || then.Any(Walks) || otherwise.Any(Walks);
+
+    private static bool Walks(Operation operation) => operation is Operation.Range or Operation.DeleteRange
+        || (operation is Operation.Choose choose && WalksRanges(choose.If, choose.Then, choose.Else));
+
+    private static int VisitsOf(
+        ImmutableArray<Condition> conditions, ImmutableArray<Operation> then, ImmutableArray<Operation> otherwise) =>
+        conditions.Length + then.Concat(otherwise).Sum(static operation => operation switch
+        {
+            Operation.Choose choose => VisitsOf(choose.If, choose.Then, choose.Else),
+            Operation.Patch or Operation.Add or Operation.Append or Operation.Rewrite => 1,
+            _ => 0,
+        });
+
+    private static bool IsBefore(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> end) =>
+        end.IsEmpty || key.Span.SequenceCompareTo(end.Span) < 0;
+
+    private IEnumerable<bool> Add(
+        ImmutableArray<Condition> conditions, ImmutableArray<Operation> then, ImmutableArray<Operation> otherwise) =>
+        conditions.SelectMany(Add).Concat(then.Concat(otherwise).SelectMany(Add));
+
+    private IEnumerable<bool> Add(Condition condition)
+    {
+        var isParsed = condition.Subject is ConditionSubject.Column or ConditionSubject.ColumnOr;
+        return condition.End is { } end
+            ? Walk(condition.Table, new KeyRange(condition.Key, end), descending: false).Select(_ => true).Prepend(true)
+            : Visit(condition.Table, condition.Key, isParsed, growth: 0);
+    }
+
+    private IEnumerable<bool> Add(Operation operation) => operation switch
+    {
+        Operation.Choose choose => Add(choose.If, choose.Then, choose.Else),
+        Operation.Range range => Read(range),
+        Operation.DeleteRange delete => Delete(delete),
+        Operation.Patch patch => Visit(patch.Table, patch.Key, isParsed: true, patch.Value.Length),
+        Operation.Add add => Visit(add.Table, add.Key, isParsed: true, growth: 0),
+        Operation.Append append => Visit(append.Table, append.Key, isParsed: false, append.Value.Length),
+        Operation.Rewrite rewrite => Visit(rewrite.Table, rewrite.Key, isParsed: false, growth: 0),
+        Operation.Put put => Put(put),
+        _ => [],
+    };
+
+    private IEnumerable<bool> Put(Operation.Put put)
+    {
+        Find(put.Table, put.Key).Length = put.Value.Length;
+        return [];
+    }
+
+    private IEnumerable<bool> Visit(string table, ReadOnlyMemory<byte> key, bool isParsed, int growth)
+    {
+        var row = Find(table, key);
+        row.Length ??= rows.Get(table, key.Span, rows.Position.Revision)?.Value.Length ?? 0;
+        row.Length += growth;
+        Count(1 + (row.Length.Value / (isParsed ? ParsedBytesPerUnit : BytesPerUnit)), isLimited: row.IsVisited);
+        row.IsVisited = true;
+        return [true];
+    }
+
+    private IEnumerable<bool> Read(Operation.Range range)
+    {
+        // A read passes over the rows that its transaction has removed, whatever its limit is.
+        var keys = new KeyRange(range.Start, range.End);
+        var hasLimit = !IsDeletedBefore(range.Table, keys);
+        if (hasLimit && range.CountOnly && rows.CountAtOnce(range.Table, keys, rows.Position.Revision) is not null)
+        {
+            yield return true;
+            yield break;
+        }
+
+        yield return true;
+        var count = 0L;
+        var bytes = 0L;
+        foreach (var row in Walk(range.Table, keys, range.Descending))
+        {
+            yield return true;
+            bytes += row.Key.Length + (range.KeysOnly ? 0 : row.Value.Length);
+            if (hasLimit && !range.CountOnly && (++count > range.Limit || bytes > Transaction.MaximumResultBytes))
+            {
+                yield break;
+            }
+        }
+    }
+
+    private IEnumerable<bool> Delete(Operation.DeleteRange delete)
+    {
+        var keys = new KeyRange(delete.Start, delete.End);
+        var isRepeated = IsDeletedBefore(delete.Table, keys);
+        _deletes.Add(delete);
+        return isRepeated ? Walk(delete.Table, keys, descending: false).Select(_ => true).Prepend(true) : [true];
+    }
+
+    private bool IsDeletedBefore(string table, KeyRange keys) => _deletes.Exists(earlier =>
+        earlier.Table == table && IsBefore(keys.Start, earlier.End) && IsBefore(earlier.Start, keys.End));
+
+    private IEnumerable<Row> Walk(string table, KeyRange keys, bool descending)
+    {
+        if (!IsBefore(keys.Start, keys.End))
+        {
+            yield break;
+        }
+
+        foreach (var row in rows.Range(table, keys, rows.Position.Revision, descending))
+        {
+            Count(1 + ((row.Key.Length + row.Value.Length) / BytesPerUnit), isLimited: true);
+            yield return row;
+        }
+    }
+
+    private VisitedRow Find(string table, ReadOnlyMemory<byte> key)
+    {
+        var name = (table, Encoding.Latin1.GetString(key.Span));
+        if (!_visited.TryGetValue(name, out var row))
+        {
+            _visited[name] = row = new VisitedRow();
+        }
+
+        return row;
+    }
+
+    private void Count(long work, bool isLimited)
+    {
+        Total += work;
+        Limited += isLimited ? work : 0;
+    }
+
+    private sealed class VisitedRow
+    {
+        /// <summary>The length of its value, as far as the transactions may have grown it; null before it is read.</summary>
+        public long? Length { get; set; }
+
+        public bool IsVisited { get; set; }
+    }
+}

@@ -1,0 +1,114 @@
+using Google.Protobuf;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Consistency;
+using RaftCluster.Node.Etcd.Messages;
+using RaftCluster.Node.Etcd.Rows;
+using RaftCluster.Tests.EndToEnd.Cluster;
+using RaftCluster.Tests.Node.Security;
+using static RaftCluster.Tests.Node.Security.GuardedNode;
+
+namespace RaftCluster.Tests.Node.Api;
+
+/// <summary>No request makes every node work for long, and none holds up the small ones.</summary>
+public sealed class BoundedWorkTests
+{
+    private static readonly string _range = $"'key':'{Base64("app/")}','range_end':'{Base64("app0")}'";
+    private static readonly string _compare = $"{{{_range},'target':'MOD','result':'GREATER','mod_revision':0}}";
+    private static readonly string _put = $"{{'request_put':{{'key':'{Base64("x")}'}}}}";
+
+    [Theory]
+    [InlineData("comparisons")]
+    [InlineData("nested")]
+    [InlineData("deletes")]
+    public async Task Etcd_transaction_that_walks_too_much_is_rejected_before_the_log(string kind)
+    {
+        await using var node = await StartWithLongRowsAsync();
+        var body = kind switch
+        {
+            "comparisons" => $"{{'compare':[{Repeat(_compare, 128)}],'success':[{_put}]}}",
+            "nested" => $"{{'success':[{_put},{Repeat($"{{'request_txn':{{'compare':[{Repeat(_compare, 8)}]}}}}", 16)}]}}",
+            _ => $"{{'success':[{Repeat($"{{'request_delete_range':{{{_range}}}}}", 128)}]}}",
+        };
+        var before = node.Node.Store.Applied.Index;
+
+        var answer = await node.SendAsync($"POST /v3/kv/txn {body}");
+
+        Assert.Equal(429, answer.Status);
+        Assert.Contains("more than 1,000,000 rows", answer.Text, StringComparison.Ordinal);
+        Assert.Equal(before, node.Node.Store.Applied.Index);
+        var few = await node.DoAsync($"POST /v3/kv/txn {{'compare':[{Repeat(_compare, 4)}],'success':[{_put}]}}");
+        Assert.True(few.Json.GetProperty("succeeded").GetBoolean());
+    }
+
+    [Theory]
+    [InlineData("txn", "then")]
+    [InlineData("batch", "items")]
+    public async Task Many_patches_of_one_long_row_are_rejected_before_the_log(string route, string member)
+    {
+        await using var node = await StartAsync();
+        await node.DoAsync("PUT /v1/tables/t {}");
+        await node.DoAsync($"PUT /v1/tables/t/rows/a {{'text':'{new string('x', 1_000_000)}'}}");
+        const string Patch = "{'op':'patch','table':'t','key':'a','value':{'n':1}}";
+        var before = node.Node.Store.Applied.Index;
+
+        var answer = await node.SendAsync($"POST /v1/{route} {{'{member}':[{Repeat(Patch, 1000)}]}}");
+
+        Assert.Equal((413, before), (answer.Status, node.Node.Store.Applied.Index));
+        await node.DoAsync($"POST /v1/{route} {{'{member}':[{Repeat(Patch, 10)}]}}");
+    }
+
+    [Fact]
+    public async Task Comparisons_that_only_read_end_with_their_client()
+    {
+        await using var node = await StartWithLongRowsAsync();
+        using var rows = node.Node.Store.Read();
+        var compare = new Compare
+        {
+            Key = ByteString.CopyFromUtf8("app/"),
+            RangeEnd = ByteString.CopyFromUtf8("app0"),
+            Result = Compare.Types.CompareResult.Greater,
+        };
+        var request = new TxnRequest { Compare = { Enumerable.Repeat(compare, 1000) } };
+
+        // The read is among the long ones already, and no other waits for its thread.
+        var pace = new Pace(node.Node.Services.LongReads);
+        await pace.GoOnAsync(CancellationToken.None);
+
+        await Assert.ThrowsAsync<OperationCanceledException>(
+            async () => await TransactionPath.FindAsync(rows, request, pace, new CancellationToken(canceled: true)));
+        await pace.EndAsync();
+    }
+
+    [Fact]
+    public async Task Small_write_needs_no_turn_while_large_ones_wait()
+    {
+        await using var node = await StartAsync();
+        var services = node.Node.Services;
+        var slow = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
+        var holding = services.WriteTurns.RunAsync(
+            new OwnRequest(services), 16 << 20, () => slow.Task, () => false, TestContext.Current.CancellationToken);
+        var text = new string('x', 100_000);
+        var large = Task.WhenAll(
+            node.DoAsync($"PUT /v1/kv/a {text}"),
+            node.DoAsync($"POST /v1/batch {{'items':[{{'op':'put','key':'b','value':'{text}'}}]}}"));
+        await Eventually.HoldsAsync("the large writes wait", () => services.WriteTurns.Waiting == 2);
+
+        await node.DoAsync("PUT /v1/kv/small x");
+
+        Assert.False(large.IsCompleted);
+        slow.SetResult(true);
+        Assert.True(await holding);
+        await large;
+    }
+
+    private static string Repeat(string item, int times) => string.Join(',', Enumerable.Repeat(item, times));
+
+    /// <summary>Each walk of these rows counts as some 8,000 short rows.</summary>
+    private static async Task<GuardedNode> StartWithLongRowsAsync()
+    {
+        var node = await StartAsync();
+        var value = new string('x', 256 << 10);
+        await Task.WhenAll(Enumerable.Range(0, 64).Select(at => node.DoAsync($"PUT /v1/kv/app/{at} {value}")));
+        return node;
+    }
+}
