@@ -14,6 +14,9 @@ internal static class YjsWire
     private const byte Letters = 4;
     private const byte Gap = 10;
 
+    /// <summary>The rest of an item that the node has cut. It names the clock before it instead of a parent.</summary>
+    private const byte LaterLetters = 0x84;
+
     /// <summary>What says that an item's parent is the text <c>t</c>.</summary>
     private static ReadOnlySpan<byte> Parent => [1, 1, (byte)'t'];
 
@@ -80,13 +83,22 @@ internal static class YjsWire
         {
             for (var (items, client, clock) = (Next(), Next(), Next()); items > 0; items--)
             {
-                if (Next() == Gap)
+                var kind = reader.ReadByte();
+                if (kind == Gap)
                 {
                     clock += Next();
                     continue;
                 }
 
-                _ = reader.ReadBytes(Parent.Length);
+                if (kind == Letters)
+                {
+                    _ = reader.ReadBytes(Parent.Length);
+                }
+                else if (kind != LaterLetters || Next() != client || Next() != clock - 1)
+                {
+                    throw new InvalidDataException($"the rest of an item does not follow {client}:{clock - 1}");
+                }
+
                 foreach (var letter in reader.ReadBytes((int)Next()))
                 {
                     var edit = new Edit(client, clock++, IsRemoval: false);

@@ -42,6 +42,23 @@ internal sealed class ClockSet
         return true;
     }
 
+    /// <summary>The first clocks of a range that this set lacks; null if it has all, or the range is empty.</summary>
+    public ClockRange? FirstMissing(ClockRange range)
+    {
+        var at = LastUpTo(range);
+        if (at >= 0 && _ranges[at].Client == range.Client)
+        {
+            range = range with { Start = Math.Max(range.Start, _ranges[at].End) };
+        }
+
+        if (at + 1 < _ranges.Count && _ranges[at + 1].Client == range.Client)
+        {
+            range = range with { End = Math.Min(range.End, _ranges[at + 1].Start) };
+        }
+
+        return range.Start < range.End ? range : null;
+    }
+
     public void Add(ClockSet other)
     {
         if (other._ranges.Count > Few)

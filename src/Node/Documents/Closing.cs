@@ -24,7 +24,7 @@ internal sealed record Closing(int Code, string Reason)
 
     public static Closing Slow { get; } = new(Later, "this editor does not keep up");
 
-    public static Closing Busy { get; } = new(Later, "long messages take all the memory for them");
+    public static Closing Busy { get; } = new(Later, "the node's memory for documents is in use");
 
     public static Closing Compacted { get; } = new(Later, "history was compacted while the document was read");
 
@@ -41,10 +41,10 @@ internal sealed record Closing(int Code, string Reason)
     public static Closing Fragmented { get; } =
         TooLarge($"a document's rows have at most {DocumentLimits.Ranges / 1_000_000} million ranges of clocks");
 
-    public static Closing LongPresence { get; } =
-        TooLarge($"an editor's presence has at most {DocumentLimits.Presence >> 10} KiB");
-
     public static Closing ManyQuestions { get; } = TooLarge("too many messages 102 wait for the answer to sync step 1");
+
+    /// <summary>Whether the rows take too much space, so that a fold may help.</summary>
+    public bool IsForSpace { get; init; }
 
     private static Closing TooLarge(string reason) => new(Refused + 413, reason);
 }

@@ -6,11 +6,14 @@ internal static class DocumentLimits
     /// <summary>The bytes of a document's name.</summary>
     public const int Name = 700;
 
-    /// <summary>The bytes of an update, or of a folded state.</summary>
+    /// <summary>The bytes of an update, and of each row's part of a folded state.</summary>
     public const int Update = 3 << 20;
 
-    /// <summary>The bytes of a message: an update and what precedes it.</summary>
-    public const int Message = Update + 8;
+    /// <summary>The bytes of an editor's whole state. No document whose rows are within their limit has more.</summary>
+    public const int State = (int)Rows;
+
+    /// <summary>The bytes that precede an update or a state in its message.</summary>
+    public const int MessageHeader = 8;
 
     /// <summary>Beyond these bytes of rows, a document takes only removals and folds.</summary>
     public const long Rows = 16 << 20;
@@ -34,6 +37,12 @@ internal static class DocumentLimits
 
     /// <summary>Beyond these bytes that wait to be sent, the node closes an editor.</summary>
     public const int Unsent = 8 << 20;
+
+    /// <summary>The bytes of memory for a range of clocks: in its row's outline, and in the union.</summary>
+    public const int CostOfRange = 48;
+
+    /// <summary>The bytes of memory for a row's outline besides its ranges.</summary>
+    public const int CostOfRow = 384;
 
     /// <summary>What a waiting message counts besides its bytes.</summary>
     public const int CostOfMessage = 128;

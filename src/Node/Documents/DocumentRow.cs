@@ -21,6 +21,15 @@ internal sealed record DocumentName(string Table, string Name)
 /// <summary>A document's row as it is stored: <c>{"updates":["base64",…]}</c>.</summary>
 internal static class DocumentRow
 {
+    /// <summary>While an app keeps a row with this id, the document counts as removed, and nobody opens it.</summary>
+    public const string RemovedId = "removed";
+
+    /// <summary>While an app keeps a row with this id, no fold drops the content that editors have deleted.</summary>
+    public const string KeepVersionsId = "keep-versions";
+
+    /// <summary>The ids of a fold's rows begin with this, so that other sites don't take them for new edits.</summary>
+    public const char FoldMark = '~';
+
     /// <summary>The end of a new key. It is random, so sites never write the same row.</summary>
     public static string NewId() => Base64Url.EncodeToString(RandomNumberGenerator.GetBytes(12));
 

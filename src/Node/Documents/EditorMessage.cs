@@ -29,7 +29,7 @@ internal abstract record EditorMessage
     private static EditorMessage? ReadSync(long step, ReadOnlySpan<byte> body) => step switch
     {
         Messages.Step1 => ReadVector(body),
-        Messages.Step2 when body.Length > DocumentLimits.Update => new LongAnswer(),
+        Messages.Step2 when body.Length > DocumentLimits.State => new LongAnswer(),
         Messages.Update when body.Length > DocumentLimits.Update => new Refused(Closing.LongUpdate),
         Messages.Step2 or Messages.Update when UpdateOutline.Read(body) is { } outline =>
             new Edit(new DocumentUpdate(body.ToArray(), outline), IsAnswer: step == Messages.Step2),
@@ -58,7 +58,8 @@ internal abstract record EditorMessage
         var states = new List<PresenceState>(1);
         for (var left = reader.Number(); left > 0 && !reader.IsDamaged; left--)
         {
-            var (client, clock) = (reader.Number(), reader.Number());
+            // Another editor can push a client's clock beyond 53 bits, which is no fault of that client.
+            var (client, clock) = (reader.Number(), reader.Number(long.MaxValue));
             var json = reader.Json().Trim(" \t\r\n"u8);
             states.Add(new PresenceState(client, clock, json.SequenceEqual("null"u8) ? null : json.ToArray()));
         }
@@ -72,7 +73,7 @@ internal abstract record EditorMessage
     /// <summary>An update. As sync step 2 it answers the room's question.</summary>
     public sealed record Edit(DocumentUpdate Update, bool IsAnswer) : EditorMessage;
 
-    /// <summary>A sync step 2 that is longer than an update may be.</summary>
+    /// <summary>A sync step 2 that is too long to be read.</summary>
     public sealed record LongAnswer : EditorMessage;
 
     /// <summary>Awareness.</summary>

@@ -29,19 +29,32 @@ internal sealed class Folding(StoredRows rows, int early)
 
     private bool IsDue => _needsRepair
         || _bytes > MostBytes
-        || _updates + early >= Math.Max(LeastUpdates, rows.Largest / RowBytesForUpdate);
+        || _updates + early >= Math.Max(LeastUpdates, rows.Folded / RowBytesForUpdate);
 
     public void NoteAdded(StoredRow row) => (_updates, _bytes) = (_updates + row.Updates, _bytes + row.Size);
 
     /// <summary>Rows are gone, by a fold of this site or of another one.</summary>
     public void NoteRemoved() =>
-        (_updates, _bytes) = (Math.Min(_updates, rows.Updates), Math.Min(_bytes, rows.Size - rows.Largest));
+        (_updates, _bytes) = (Math.Min(_updates, rows.Updates), Math.Min(_bytes, rows.Size - rows.Folded));
 
     /// <summary>Rows are gone whose content no other row has. An editor's state brings that back.</summary>
     public void NoteLoss(TimeSpan now) => (_needsRepair, _notBefore) = (true, now + _beforeRepair);
 
     /// <summary>An editor has answered with all that it could be expected to have.</summary>
     public void NoteAnswer() => (_updates, _bytes, _needsRepair) = (0, 0, false);
+
+    /// <summary>An editor has answered with its state.</summary>
+    public void NoteState(Editor editor, UpdateOutline state)
+    {
+        // Another site may have folded meanwhile.
+        var expected = Math.Min(editor.RowsToFold, rows.Count) / 2;
+        editor.IsUnfitToFold = rows.CoveredBy(state).Count < expected;
+        editor.RowsToFold = 0;
+        if (!editor.IsUnfitToFold)
+        {
+            NoteAnswer();
+        }
+    }
 
     /// <summary>The answer's rows are removed, so the next fold need not wait.</summary>
     public void NoteStored() => _notBefore = _needsRepair ? _notBefore : default;
@@ -59,10 +72,21 @@ internal sealed class Folding(StoredRows rows, int early)
             _turn = (_turn + 1) % editors.Count;
             if (editors[_turn] is { HasAnswered: true, RowsToFold: 0, IsUnfitToFold: false, IsClosed: false } editor)
             {
-                (editor.RowsToFold, _notBefore) = (Math.Max(1, rows.Count), now + _patience);
-                editor.Send(Messages.AskForAll);
+                Ask(editor, now);
                 return;
             }
+        }
+    }
+
+    /// <summary>Asks one editor now, unless its answer is due already.</summary>
+    public void Ask(Editor editor, TimeSpan now)
+    {
+        if (editor.RowsToFold == 0)
+        {
+            editor.RowsToFold = Math.Max(1, rows.Count);
+            editor.AskedAt = now;
+            _notBefore = now + _patience;
+            editor.Send(Messages.AskForAll);
         }
     }
 

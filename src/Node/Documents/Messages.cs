@@ -37,23 +37,6 @@ internal static class Messages
 
     public static byte[] OfUpdate(ReadOnlySpan<byte> update) => OfSync(Update, update);
 
-    /// <summary>Sync step 2 with an update that only removes. The editor counts as synced once it has this.</summary>
-    public static byte[] EndOfSync(ClockSet removals)
-    {
-        var clients = removals.Ranges.ToArray().GroupBy(static range => range.Client).ToList();
-        var update = new WireWriter().Number(0).Number(clients.Count);
-        foreach (var client in clients)
-        {
-            _ = update.Number(client.Key).Number(client.Count());
-            foreach (var range in client)
-            {
-                _ = update.Number(range.Start).Number(range.End - range.Start);
-            }
-        }
-
-        return OfSync(Step2, update.Written);
-    }
-
     public static byte[] OfPresence(IReadOnlyCollection<PresenceState> states)
     {
         var body = new WireWriter().Number(states.Count);

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Changes;
 
 namespace RaftCluster.Node.Documents;
@@ -15,6 +16,7 @@ internal sealed class OpenRoom
     private readonly Lock _lock = new();
     private readonly Rooms _rooms;
     private readonly Room _room;
+    private readonly Reservation _memory;
     private readonly long _term;
 
     /// <summary>Editors that wait until the room has all that was committed before they came.</summary>
@@ -26,10 +28,14 @@ internal sealed class OpenRoom
     private volatile bool _isTickDue;
     private Closing? _end;
 
-    public OpenRoom(Rooms rooms, DocumentName name, long term)
+    public OpenRoom(Rooms rooms, DocumentName name, long term, string? owner)
     {
         (_rooms, Name, _term) = (rooms, name, term);
-        _room = new Room(rooms.Meters, foldsEarly: Random.Shared.Next(Folding.MostEarly + 1));
+        _memory = rooms.Budgets.DocumentRooms.Open(owner);
+        _room = new Room(
+            rooms.Meters,
+            foldsEarly: Random.Shared.Next(Folding.MostEarly + 1),
+            new RoomMemory(_memory, rooms.Budgets.EditorMessages));
     }
 
     public DocumentName Name { get; }
@@ -127,6 +133,10 @@ internal sealed class OpenRoom
         }
 
         await _writing;
+        lock (_lock)
+        {
+            _memory.Dispose();
+        }
     }
 
     private async Task<Closing> FollowAsync()
@@ -198,6 +208,12 @@ internal sealed class OpenRoom
     {
         lock (_lock)
         {
+            if (_room.End is { } end)
+            {
+                isAwaited = false;
+                return end;
+            }
+
             var count = 0;
             for (; count < _joining.Count && _joining[count].Revision <= reached; count++)
             {

@@ -9,22 +9,38 @@ internal readonly record struct PresenceState(long Client, long Clock, byte[]? J
 /// <summary>Who is in a room (Yjs calls it awareness). It is never stored.</summary>
 internal sealed class Presence
 {
+    /// <summary>A client counts its changes one by one. A higher clock only leaves it no way to go on.</summary>
+    private const long MaximumClock = uint.MaxValue;
+
     /// <summary>Editors send back what they receive, so a client that left is remembered until those are in.</summary>
     private static readonly TimeSpan _remembered = TimeSpan.FromSeconds(30);
 
     private readonly Dictionary<long, Entry> _clients = [];
 
+    /// <summary>About how many bytes of memory it takes.</summary>
+    public long Memory { get; private set; }
+
     public List<PresenceState> States =>
         [.. _clients.Values.Select(static entry => entry.State).Where(static state => state.Json is not null)];
 
-    /// <summary>Takes what an editor tells.</summary>
-    /// <returns>What is new to the others; null when the editor has more presence than it may.</returns>
-    public List<PresenceState>? Take(Editor editor, List<PresenceState> states, TimeSpan now)
+    /// <summary>The most memory that an editor's message can add.</summary>
+    public static long CostOf(List<PresenceState> states) => Math.Min(
+        states.Sum(static state => CostOf(state)),
+        DocumentLimits.Presence + (DocumentLimits.PresentClients * DocumentLimits.CostOfMessage));
+
+    /// <summary>Takes what an editor tells. States beyond its limits are dropped: a cursor is not worth more.</summary>
+    /// <returns>What is new to the others.</returns>
+    public List<PresenceState> Take(Editor editor, List<PresenceState> states, TimeSpan now)
     {
         var news = new List<PresenceState>();
         foreach (var state in states)
         {
             var known = _clients.GetValueOrDefault(state.Client);
+            if (!IsAllowed(known, state, editor))
+            {
+                continue;
+            }
+
             if (MayBeIgnored(known, state))
             {
                 // A client that hears of its own leaving tells its state again, with a higher clock.
@@ -38,10 +54,6 @@ internal sealed class Presence
 
             Set(new Entry(state, editor, now));
             news.Add(state);
-            if (editor.PresenceSize > DocumentLimits.Presence || editor.PresentClients > DocumentLimits.PresentClients)
-            {
-                return null;
-            }
         }
 
         return news;
@@ -92,8 +104,25 @@ internal sealed class Presence
         return state.Clock > known.State.Clock || (leaves && state.Clock == known.State.Clock);
     }
 
-    private static void Count(Entry? entry, int sign)
+    private static long CostOf(PresenceState state) => DocumentLimits.CostOfMessage + (state.Json?.Length ?? 0);
+
+    /// <summary>A writer's Yjs takes a state under its id for its own, so a reader may not send one.</summary>
+    private static bool IsAllowed(Entry? known, PresenceState state, Editor editor)
     {
+        if (state.Clock > MaximumClock || (known?.Owner?.MayWrite == true && !editor.MayWrite))
+        {
+            return false;
+        }
+
+        var replaced = known?.Owner == editor ? known : null;
+        var size = editor.PresenceSize + (state.Json?.Length ?? 0) - (replaced?.State.Json?.Length ?? 0);
+        return size <= DocumentLimits.Presence
+            && (replaced is not null || editor.PresentClients < DocumentLimits.PresentClients);
+    }
+
+    private void Count(Entry? entry, int sign)
+    {
+        Memory += entry is null ? 0 : sign * CostOf(entry.State);
         if (entry?.Owner is { } owner)
         {
             owner.PresenceSize += sign * (entry.State.Json?.Length ?? 0);

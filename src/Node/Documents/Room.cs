@@ -1,20 +1,6 @@
-using RaftCluster.Node.Consensus.Telemetry;
+using RaftCluster.Node.Budgets;
 
 namespace RaftCluster.Node.Documents;
-
-/// <summary>What a transaction did to a row of a document.</summary>
-/// <param name="Id">What follows the prefix in its key.</param>
-/// <param name="Value">Its new value; null when it was removed.</param>
-internal readonly record struct RowChange(string Id, ReadOnlyMemory<byte>? Value);
-
-/// <summary>What the rooms of a node count.</summary>
-internal sealed class DocumentMeters
-{
-    public Tally Folds { get; } = new();
-
-    /// <summary>Damaged messages, and rows that are no updates.</summary>
-    public Tally BadUpdates { get; } = new();
-}
 
 /// <summary>
 /// The rules of one open document, without tasks, sockets or a store. It passes an update on only when it is told of
@@ -24,10 +10,15 @@ internal sealed class Room
 {
     private static readonly TimeSpan _heartbeat = TimeSpan.FromSeconds(10);
 
+    /// <summary>How long an editor whose update did not fit has to send its whole state, also on a slow link.</summary>
+    private static readonly TimeSpan _stateTimeout = TimeSpan.FromMinutes(10);
+
     private readonly DocumentMeters _meters;
+    private readonly RoomMemory _memory;
     private readonly List<Editor> _editors = [];
     private readonly StoredRows _rows = new();
     private readonly Presence _presence = new();
+    private readonly Audience _audience;
     private readonly WriteQueue _queue;
     private readonly Folding _folding;
 
@@ -42,8 +33,18 @@ internal sealed class Room
 
     /// <param name="meters">What it counts.</param>
     /// <param name="foldsEarly">By how many updates it folds early.</param>
-    public Room(DocumentMeters meters, int foldsEarly = 0) =>
-        (_meters, _queue, _folding) = (meters, new(_rows), new(_rows, foldsEarly));
+    /// <param name="memory">Its budget; null for none.</param>
+    public Room(DocumentMeters meters, int foldsEarly = 0, RoomMemory? memory = null)
+    {
+        _meters = meters;
+        _memory = memory ?? RoomMemory.Unlimited();
+        _audience = new Audience(_editors, _memory);
+        _folding = new Folding(_rows, foldsEarly);
+        _queue = new WriteQueue(_rows, editor => _folding.Ask(editor, _now));
+    }
+
+    /// <summary>Why the room can't go on; null while it can.</summary>
+    public Closing? End { get; private set; }
 
     public IReadOnlyList<Editor> Editors => _editors;
 
@@ -78,6 +79,7 @@ internal sealed class Room
             return;
         }
 
+        editor.IsListening = true;
         switch (message)
         {
             case EditorMessage.WhatIsNew asked:
@@ -89,19 +91,19 @@ internal sealed class Room
             case EditorMessage.Edit { Update.Outline.IsEmpty: false }:
                 editor.Send(Messages.PermissionDenied);
                 break;
-            case EditorMessage.LongAnswer when editor.RowsToFold > 0:
+            case EditorMessage.LongAnswer when editor is { RowsToFold: > 0, Overflow: null }:
                 // The document is too large to be folded, which is no fault of the editor.
                 editor.RowsToFold = 0;
                 _folding.NoteAnswer();
                 break;
             case EditorMessage.LongAnswer:
-                editor.Close(Closing.LongUpdate);
+                editor.Close(editor.Overflow ?? Closing.LongUpdate);
                 break;
             case EditorMessage.IsSaved asked when editor.MayWrite:
                 AskSaved(editor, asked.Message);
                 break;
-            case EditorMessage.Present present:
-                Show(editor, present.States);
+            case EditorMessage.Present present when TryReserve(Presence.CostOf(present.States), Admission.OrAlone):
+                Tell(_presence.Take(editor, present.States, _now), but: editor);
                 break;
             case EditorMessage.WhoIsThere:
                 editor.Send(Messages.OfPresence(_presence.States));
@@ -118,15 +120,22 @@ internal sealed class Room
     /// </summary>
     public void Apply(long revision, IReadOnlyList<RowChange> changes)
     {
+        if (End is not null)
+        {
+            return;
+        }
+
         _revision = Math.Max(_revision, revision);
         var hadRows = _rows.Count > 0;
         var hasRemoved = false;
+        var news = new List<(DocumentUpdate Update, Editor? Author)>();
         foreach (var change in changes.Where(static change => change.Value is not null))
         {
             hasRemoved |= Remove(change.Id);
-            Add(revision, change.Id, change.Value!.Value);
+            Add(revision, change.Id, change.Value!.Value, news);
         }
 
+        _audience.SendUpdates(news);
         foreach (var change in changes.Where(static change => change.Value is null))
         {
             hasRemoved |= Remove(change.Id);
@@ -136,6 +145,11 @@ internal sealed class Room
         {
             Close(Closing.Removed);
             _beforeRemovals = null;
+        }
+
+        if (!TryReserve(0, Admission.OrAlone))
+        {
+            Close(End ??= Closing.Busy);
         }
 
         if (hasRemoved)
@@ -168,7 +182,7 @@ internal sealed class Room
         {
             _ = _written.Remove(write.Id);
         }
-        else if (write.IsFold)
+        else if (write.BeginsFold)
         {
             _meters.Folds.Add();
             _folding.NoteStored();
@@ -194,11 +208,21 @@ internal sealed class Room
 
         _beforeRemovals = null;
         _folding.Ask(_editors, now);
+        foreach (var editor in _editors)
+        {
+            if (editor.Overflow is { } overflow && now - editor.AskedAt > _stateTimeout)
+            {
+                editor.Close(overflow);
+            }
+        }
+
+        // What was stored, or has left, takes no memory any more.
+        _ = TryReserve(0, Admission.OrAlone);
         if (now - _lastHeartbeat >= _heartbeat)
         {
             _lastHeartbeat = now;
             _presence.Forget(now);
-            Broadcast(Messages.Heartbeat, but: null);
+            _audience.Send(Messages.Heartbeat, but: null);
         }
     }
 
@@ -209,41 +233,61 @@ internal sealed class Room
         _queue.Clear();
     }
 
+    private bool TryReserve(long more, Admission admission) =>
+        _memory.TryResize(_rows.Memory + _queue.Memory + _presence.Memory + more, admission);
+
     private void Sync(Editor editor, ClockSet known)
     {
-        editor.Send(new Outgoing(null, _rows.LackedBy(known), _revision));
+        var removals = _rows.Union.Removals;
 #if CHAOS
-        if (StateMachine.Mutant.Is(StateMachine.DocumentMutants.SendNoRemovals))
-        {
-            editor.Send(Messages.EndOfSync(new ClockSet([])));
-            return;
-        }
+        removals = StateMachine.Mutant.Is(StateMachine.DocumentMutants.SendNoRemovals) ? new([]) : removals;
 #endif
-
-        // A state vector says nothing of removals, so the editor gets all of them.
-        editor.Send(Messages.EndOfSync(_rows.Union.Removals));
+        var response = new SyncResponse(_rows.LackedBy(known), _revision, known, UpdateBuilder.Encode(removals));
+        editor.Send(new Outgoing(null, response));
     }
 
     private void Take(Editor editor, EditorMessage.Edit edit)
     {
-        var isFold = edit.IsAnswer && editor.RowsToFold > 0;
-        _queue.Add(new Waiting(editor, edit.Update, IsFold: isFold));
+        var isFold = edit.IsAnswer && editor is { HasAnswered: true, RowsToFold: > 0 };
+        var waiting = new Waiting(editor, edit.Update, IsFold: isFold);
         if (isFold)
         {
-            // Another site may have folded meanwhile.
-            var expected = Math.Min(editor.RowsToFold, _rows.Count) / 2;
-            editor.IsUnfitToFold = _rows.CoveredBy(edit.Update.Outline).Count < expected;
-            editor.RowsToFold = 0;
-            if (!editor.IsUnfitToFold)
-            {
-                _folding.NoteAnswer();
-            }
+            TakeFold(waiting);
+            return;
         }
-        else if (edit.IsAnswer)
+
+        if (edit.Update.Bytes.Length > DocumentLimits.Update)
+        {
+            editor.Close(Closing.LongUpdate);
+            return;
+        }
+
+        // A document may be as large as it was stored, but grows by long updates only within its owner's share.
+        if (!TryReserve(waiting.Memory, waiting.Memory > MemoryBudget.Small ? Admission.Strict : Admission.OrAlone))
+        {
+            editor.Close(Closing.Busy);
+            return;
+        }
+
+        _queue.Add(waiting);
+        if (edit.IsAnswer && !editor.HasAnswered)
         {
             editor.HasAnswered = true;
-            editor.EarlyQuestions.ForEach(question => _queue.Add(new Waiting(editor, null, question)));
-            editor.EarlyQuestions.Clear();
+            editor.TakeHeldQuestions().ForEach(question => _queue.Add(new Waiting(editor, null, question)));
+        }
+    }
+
+    private void TakeFold(Waiting fold)
+    {
+        var editor = fold.From;
+        _folding.NoteState(editor, fold.Update!.Outline);
+        if (TryReserve(fold.Memory, Admission.OrAlone))
+        {
+            _queue.Add(fold);
+        }
+        else if (editor.Overflow is not null)
+        {
+            editor.Close(Closing.Busy);
         }
     }
 
@@ -260,30 +304,26 @@ internal sealed class Room
         {
             _queue.Add(new Waiting(editor, null, question));
         }
-        else if (editor.EarlyQuestions.Sum(static early => early.Length + 16) > DocumentLimits.Unstored)
-        {
-            editor.Close(Closing.ManyQuestions);
-        }
         else
         {
-            editor.EarlyQuestions.Add(question);
+            editor.Hold(question);
         }
     }
 
-    private void Show(Editor editor, List<PresenceState> states)
+    private void Add(long revision, string id, ReadOnlyMemory<byte> value, List<(DocumentUpdate, Editor?)> news)
     {
-        if (_presence.Take(editor, states, _now) is { } news)
+        if (id == DocumentRow.RemovedId)
         {
-            Tell(news, but: editor);
+            Close(End = Closing.Removed);
             return;
         }
 
-        editor.Close(Closing.LongPresence);
-        Tell(_presence.Leave(editor, _now), but: null);
-    }
+        if (id == DocumentRow.KeepVersionsId)
+        {
+            _rows.KeepsVersions = true;
+            return;
+        }
 
-    private void Add(long revision, string id, ReadOnlyMemory<byte> value)
-    {
         if ((_written.Remove(id, out var own) ? own.Updates : DocumentRow.Read(value)) is not { } updates)
         {
             _meters.BadUpdates.Add();
@@ -294,13 +334,13 @@ internal sealed class Room
         {
             if (!_rows.Union.Covers(updates[at].Outline))
             {
-                Broadcast(Messages.OfUpdate(updates[at].Bytes), but: own?.Authors[at]);
+                news.Add((updates[at], own?.Authors[at]));
             }
         }
 
         var row = StoredRow.Of(id, revision, updates);
         _rows.Add(row);
-        if (own is not { IsFold: true })
+        if (!row.IsFold)
         {
             _folding.NoteAdded(row);
         }
@@ -308,6 +348,7 @@ internal sealed class Room
 
     private bool Remove(string id)
     {
+        _rows.KeepsVersions &= id != DocumentRow.KeepVersionsId;
         if (!_rows.Has(id))
         {
             return false;
@@ -322,18 +363,7 @@ internal sealed class Room
     {
         if (news.Count > 0)
         {
-            Broadcast(Messages.OfPresence(news), but);
-        }
-    }
-
-    private void Broadcast(byte[] message, Editor? but)
-    {
-        foreach (var editor in _editors)
-        {
-            if (editor != but)
-            {
-                editor.Send(message);
-            }
+            _audience.Send(Messages.OfPresence(news), but);
         }
     }
 }

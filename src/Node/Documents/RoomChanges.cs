@@ -4,6 +4,11 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Documents;
 
+/// <summary>What a transaction did to a row of a document.</summary>
+/// <param name="Id">What follows the prefix in its key.</param>
+/// <param name="Value">Its new value; null when it was removed.</param>
+internal readonly record struct RowChange(string Id, ReadOnlyMemory<byte>? Value);
+
 /// <summary>Reads a document's rows as they are, and then each transaction that changes them.</summary>
 /// <param name="hub">The node's changes.</param>
 /// <param name="name">The document.</param>

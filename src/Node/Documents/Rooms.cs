@@ -1,3 +1,4 @@
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Changes;
 
 namespace RaftCluster.Node.Documents;
@@ -5,7 +6,8 @@ namespace RaftCluster.Node.Documents;
 /// <summary>The documents that are open on this node, which leads.</summary>
 /// <param name="hub">The node's changes.</param>
 /// <param name="host">What rooms need of the node.</param>
-internal sealed class Rooms(ChangeHub hub, IRoomHost host) : IAsyncDisposable
+/// <param name="budgets">The node's memory.</param>
+internal sealed class Rooms(ChangeHub hub, IRoomHost host, NodeBudgets budgets) : IAsyncDisposable
 {
     private readonly Lock _lock = new();
     private readonly Dictionary<DocumentName, OpenRoom> _open = [];
@@ -19,8 +21,13 @@ internal sealed class Rooms(ChangeHub hub, IRoomHost host) : IAsyncDisposable
 
     public DocumentMeters Meters { get; } = new();
 
-    /// <summary>Bounds the memory of long rows that are being sent to editors.</summary>
-    public SemaphoreSlim LongRows { get; } = new(16);
+    public NodeBudgets Budgets => budgets;
+
+    /// <summary>
+    /// The turn to parse or build a long message, which takes several times its length in memory. Nobody holds it while
+    /// waiting for a socket.
+    /// </summary>
+    public SemaphoreSlim LongMessages { get; } = new(1);
 
     public int Editors => Volatile.Read(ref _editors);
 
@@ -37,7 +44,7 @@ internal sealed class Rooms(ChangeHub hub, IRoomHost host) : IAsyncDisposable
             joined = _open.TryGetValue(name, out room) ? room.TryJoin(editor, term) : null;
             if (room is null || joined is null)
             {
-                room = new OpenRoom(this, name, term);
+                room = new OpenRoom(this, name, term, editor.Owner);
                 joined = room.TryJoin(editor, term)!;
                 Start(room);
             }
@@ -52,6 +59,7 @@ internal sealed class Rooms(ChangeHub hub, IRoomHost host) : IAsyncDisposable
     public void Leave(OpenRoom room, Editor editor)
     {
         room.Leave(editor);
+        editor.Release();
         _ = Interlocked.Decrement(ref _editors);
     }
 

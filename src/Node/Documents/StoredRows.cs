@@ -13,7 +13,21 @@ internal sealed record StoredRow(string Id, long Revision, int Size, int Updates
         revision,
         updates.Sum(DocumentRow.SizeOf),
         updates.Count,
-        updates is [var only] ? only.Outline : UpdateOutline.Union(updates.ConvertAll(static one => one.Outline)));
+        updates is [var only] ? only.Outline : OutlineOf(updates.ConvertAll(static one => one.Outline)));
+
+    public bool IsFold => Id.StartsWith(DocumentRow.FoldMark);
+
+    /// <summary>About how many bytes a room needs for it, with its share of the union.</summary>
+    public long Memory =>
+        DocumentLimits.CostOfRow
+        + ((Outline.Ranges + (long)(Outline.Collected?.Ranges.Length ?? 0)) * DocumentLimits.CostOfRange);
+
+    private static UpdateOutline OutlineOf(List<UpdateOutline> outlines) => UpdateOutline.Union(outlines) with
+    {
+        Collected = outlines.Exists(static one => one.Collected is not null)
+            ? UpdateOutline.CollectedIn(outlines)
+            : null,
+    };
 }
 
 /// <summary>The outlines of a document's committed rows, and their union.</summary>
@@ -22,6 +36,7 @@ internal sealed class StoredRows
     private readonly Dictionary<string, StoredRow> _rows = new(StringComparer.Ordinal);
     private UpdateOutline? _union;
     private int? _largest;
+    private long _inFolds;
 
     public int Count => _rows.Count;
 
@@ -33,8 +48,14 @@ internal sealed class StoredRows
 
     public long Ranges { get; private set; }
 
-    /// <summary>The size of the largest row, which is the last fold if there was one.</summary>
-    public int Largest => _largest ??= _rows.Values.Select(static row => row.Size).DefaultIfEmpty().Max();
+    public long Memory { get; private set; }
+
+    /// <summary>Whether the document has a row <see cref="DocumentRow.KeepVersionsId"/>.</summary>
+    public bool KeepsVersions { get; set; }
+
+    /// <summary>The size of the last fold. One of release 0.3.0 has no mark, and is the largest row.</summary>
+    public long Folded =>
+        Math.Max(_inFolds, _largest ??= _rows.Values.Select(static row => row.Size).DefaultIfEmpty().Max());
 
     /// <summary>All that the rows hold.</summary>
     public UpdateOutline Union => _union ??= UpdateOutline.Union([.. _rows.Values.Select(static row => row.Outline)]);
@@ -42,7 +63,7 @@ internal sealed class StoredRows
     public void Add(StoredRow row)
     {
         _rows.Add(row.Id, row);
-        (Size, Updates, Ranges) = (Size + row.Size, Updates + row.Updates, Ranges + row.Outline.Ranges);
+        Account(row, 1);
         _largest = row.Size > _largest ? row.Size : _largest;
         _union?.Items.Add(row.Outline.Items);
         _union?.Removals.Add(row.Outline.Removals);
@@ -55,21 +76,14 @@ internal sealed class StoredRows
     {
         var row = _rows[id];
         _ = _rows.Remove(id);
-        (Size, Updates, Ranges) = (Size - row.Size, Updates - row.Updates, Ranges - row.Outline.Ranges);
+        Account(row, -1);
         _union = null;
         _largest = row.Size == _largest ? null : _largest;
     }
 
-    /// <summary>
-    /// The rows with items that an editor lacks. The fold comes first and then the oldest, because Yjs is slow with
-    /// updates that come before their causes.
-    /// </summary>
+    /// <summary>The rows with items that an editor lacks, the oldest first.</summary>
     public List<StoredRow> LackedBy(ClockSet known) =>
-    [
-        .. _rows.Values
-            .Where(row => !known.Covers(row.Outline.Items))
-            .OrderBy(row => row.Size == Largest && row.Size > Size / 4 ? 0 : row.Revision),
-    ];
+        [.. _rows.Values.Where(row => !known.Covers(row.Outline.Items)).OrderBy(static row => row.Revision)];
 
     /// <summary>The rows that a state makes needless, the largest first.</summary>
     public List<StoredRow> CoveredBy(UpdateOutline state)
@@ -80,6 +94,22 @@ internal sealed class StoredRows
             return [.. _rows.Values];
         }
 #endif
+        if (KeepsVersions
+            && state.Collected is { } collected
+            && !UpdateOutline.CollectedIn(_rows.Values.Select(static row => row.Outline)).Covers(collected))
+        {
+            return [];
+        }
+
         return [.. _rows.Values.Where(row => state.Covers(row.Outline)).OrderByDescending(static row => row.Size)];
+    }
+
+    private void Account(StoredRow row, int sign)
+    {
+        Size += sign * row.Size;
+        Updates += sign * row.Updates;
+        Ranges += sign * row.Outline.Ranges;
+        Memory += sign * row.Memory;
+        _inFolds += row.IsFold ? sign * row.Size : 0;
     }
 }

@@ -1,37 +1,12 @@
-using System.Text;
-
 namespace RaftCluster.Node.Documents;
 
-/// <summary>What a Yjs update (encoding 1) holds, without its content. The node reads this, and never merges.</summary>
+/// <summary>What a Yjs update (encoding 1) holds, without its content.</summary>
 /// <param name="Items">The clocks of what it inserts.</param>
 /// <param name="Removals">The clocks of what it removes.</param>
 internal sealed record UpdateOutline(ClockSet Items, ClockSet Removals)
 {
-    private const int HasOrigin = 0x80;
-    private const int HasRightOrigin = 0x40;
-    private const int HasMapKey = 0x20;
-
-    private enum Content
-    {
-        Collected,
-        Deleted,
-        Json,
-        Binary,
-        Text,
-        Embed,
-        Format,
-        Type,
-        Values,
-        Subdocument,
-        Gap,
-    }
-
-    private enum SharedType
-    {
-        XmlElement = 3,
-        XmlHook = 5,
-        XmlText = 6,
-    }
+    /// <summary>The clocks among the items whose content Yjs has garbage-collected; null for none.</summary>
+    public ClockSet? Collected { get; init; }
 
     public int Ranges => Items.Ranges.Length + Removals.Ranges.Length;
 
@@ -41,20 +16,32 @@ internal sealed record UpdateOutline(ClockSet Items, ClockSet Removals)
         ClockSet.Union(outlines.Select(static outline => outline.Items)),
         ClockSet.Union(outlines.Select(static outline => outline.Removals)));
 
+    public static ClockSet CollectedIn(IEnumerable<UpdateOutline> outlines) =>
+        ClockSet.Union(outlines.Select(static outline => outline.Collected).OfType<ClockSet>());
+
     /// <summary>Reads an update to its last byte.</summary>
     /// <returns>Null when it is damaged.</returns>
     public static UpdateOutline? Read(ReadOnlySpan<byte> update)
     {
         var reader = new WireReader(update);
-        var items = ReadItems(ref reader);
+        var items = ReadItems(ref reader, out var collected);
         var removals = ReadRemovals(ref reader);
-        return reader.IsWhole ? new(new ClockSet(items), new ClockSet(removals)) : null;
+        if (!reader.IsWhole)
+        {
+            return null;
+        }
+
+        return new(new ClockSet(items), new ClockSet(removals))
+        {
+            Collected = collected is null ? null : new ClockSet(collected),
+        };
     }
 
     public bool Covers(UpdateOutline other) => Items.Covers(other.Items) && Removals.Covers(other.Removals);
 
-    private static List<ClockRange> ReadItems(ref WireReader reader)
+    private static List<ClockRange> ReadItems(ref WireReader reader, out List<ClockRange>? collected)
     {
+        collected = null;
         var ranges = new List<ClockRange>(1);
         var count = reader.Number();
         var clients = count > 1 ? new HashSet<long>() : null;
@@ -67,11 +54,16 @@ internal sealed record UpdateOutline(ClockSet Items, ClockSet Removals)
             for (; items > 0 && !reader.IsDamaged; items--)
             {
                 var info = reader.Byte();
-                var end = clock + ReadItem(ref reader, info, client, clock);
+                var end = clock + UpdateItem.Read(ref reader, info, client, clock);
                 reader.Require(end > clock && end <= WireReader.Largest);
-                if ((Content)(info & 0x1f) != Content.Gap)
+                if (!UpdateItem.IsGap(info))
                 {
                     Append(ranges, new ClockRange(client, clock, end));
+                }
+
+                if (UpdateItem.IsCollected(info))
+                {
+                    Append(collected ??= [], new ClockRange(client, clock, end));
                 }
 
                 clock = end;
@@ -108,99 +100,5 @@ internal sealed record UpdateOutline(ClockSet Items, ClockSet Removals)
         {
             ranges.Add(range);
         }
-    }
-
-    /// <returns>How many clocks the item takes.</returns>
-    private static long ReadItem(ref WireReader reader, byte info, long client, long clock)
-    {
-        var content = (Content)(info & 0x1f);
-        if (content is Content.Collected or Content.Gap)
-        {
-            return reader.Number();
-        }
-
-        if ((info & HasOrigin) != 0)
-        {
-            ReadReference(ref reader, client, clock);
-        }
-
-        if ((info & HasRightOrigin) != 0)
-        {
-            ReadReference(ref reader, client, clock);
-        }
-
-        if ((info & (HasOrigin | HasRightOrigin)) == 0)
-        {
-            if (reader.Number() == 1)
-            {
-                _ = reader.Text();
-            }
-            else
-            {
-                ReadReference(ref reader, client, clock);
-            }
-
-            _ = (info & HasMapKey) != 0 ? reader.Text() : default;
-        }
-
-        return ReadContent(ref reader, content);
-    }
-
-    /// <summary>Yjs throws at an item that refers to itself, or to a later one of its client.</summary>
-    private static void ReadReference(ref WireReader reader, long client, long clock)
-    {
-        var (otherClient, otherClock) = (reader.Number(), reader.Number());
-        reader.Require(otherClient != client || otherClock < clock);
-    }
-
-    private static long ReadContent(ref WireReader reader, Content content)
-    {
-        switch (content)
-        {
-            case Content.Deleted:
-                return reader.Number();
-            case Content.Text:
-                // Clocks count UTF-16 units.
-                return Encoding.UTF8.GetCharCount(reader.Text());
-            case Content.Json or Content.Values:
-                return ReadList(ref reader, content);
-            case Content.Binary:
-                _ = reader.Bytes();
-                return 1;
-            case Content.Embed or Content.Format:
-                _ = content == Content.Format ? reader.Text() : default;
-                _ = reader.Json();
-                return 1;
-            case Content.Type:
-                var type = reader.Number();
-                reader.Require(type <= (long)SharedType.XmlText);
-                _ = (SharedType)type is SharedType.XmlElement or SharedType.XmlHook ? reader.Text() : default;
-                return 1;
-            case Content.Subdocument:
-                _ = reader.Text();
-                var hasOptions = reader.SkipValue();
-                reader.Require(hasOptions);
-                return 1;
-            default:
-                return 0;
-        }
-    }
-
-    private static long ReadList(ref WireReader reader, Content content)
-    {
-        var count = reader.Number();
-        for (var left = count; left > 0 && !reader.IsDamaged; left--)
-        {
-            if (content == Content.Json)
-            {
-                _ = reader.Json(orUndefined: true);
-            }
-            else
-            {
-                _ = reader.SkipValue();
-            }
-        }
-
-        return count;
     }
 }

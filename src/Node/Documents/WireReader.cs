@@ -21,6 +21,9 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
     /// <summary>Whether all bytes were read, and were sound.</summary>
     public readonly bool IsWhole => !IsDamaged && _rest.IsEmpty;
 
+    /// <summary>The bytes that were not read yet.</summary>
+    public readonly ReadOnlySpan<byte> Rest => _rest;
+
     /// <summary>Notes damage unless something holds.</summary>
     public void Require(bool holds)
     {
@@ -33,7 +36,9 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
 
     public byte Byte() => Take(1) is [var one] ? one : (byte)0;
 
-    public long Number()
+    /// <summary>Reads a number of up to 56 bits.</summary>
+    /// <param name="maximum">A larger number is damage.</param>
+    public long Number(long maximum = Largest)
     {
         var number = 0L;
         for (var shift = 0; shift < 56; shift += 7)
@@ -42,7 +47,7 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
             number |= (long)(next & 0x7f) << shift;
             if (next < 0x80)
             {
-                Require(number <= Largest);
+                Require(number <= maximum);
                 return IsDamaged ? 0 : number;
             }
         }

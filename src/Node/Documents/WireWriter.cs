@@ -23,12 +23,17 @@ internal sealed class WireWriter
         return this;
     }
 
-    /// <summary>Writes bytes behind their length.</summary>
-    public WireWriter Bytes(ReadOnlySpan<byte> bytes)
+    public WireWriter Byte(byte value) => Raw([value]);
+
+    /// <summary>Writes bytes as they are.</summary>
+    public WireWriter Raw(ReadOnlySpan<byte> bytes)
     {
-        Number(bytes.Length)._bytes.Write(bytes);
+        _bytes.Write(bytes);
         return this;
     }
+
+    /// <summary>Writes bytes behind their length.</summary>
+    public WireWriter Bytes(ReadOnlySpan<byte> bytes) => Number(bytes.Length).Raw(bytes);
 
     /// <summary>What was written, and then bytes behind their length.</summary>
     public byte[] EndWith(ReadOnlySpan<byte> bytes) => [.. Number(bytes.Length).Written, .. bytes];

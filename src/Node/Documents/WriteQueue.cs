@@ -1,67 +1,32 @@
-using RaftCluster.StateMachine;
-
 namespace RaftCluster.Node.Documents;
 
-/// <summary>What an editor sent that waits for a write: an update, a fold, or a message 102.</summary>
-/// <param name="From">The editor.</param>
-/// <param name="Update">The update or the fold; null for a message 102.</param>
-/// <param name="Question">The message 102.</param>
-/// <param name="IsFold">Whether the update is the editor's whole state.</param>
-internal sealed record Waiting(Editor From, DocumentUpdate? Update, byte[]? Question = null, bool IsFold = false)
-{
-    public int Cost => DocumentLimits.CostOfMessage + (Update?.Bytes ?? Question!).Length;
-}
-
-/// <summary>One transaction of a room: at most one new row, and rows that a fold has replaced.</summary>
-internal sealed class RoomWrite
-{
-    public string Id { get; } = DocumentRow.NewId();
-
-    /// <summary>The new row's updates; none when there is no new row.</summary>
-    public List<DocumentUpdate> Updates { get; } = [];
-
-    public List<string> Removed { get; } = [];
-
-    /// <summary>A row by which to tell that the document was not removed meanwhile; null if it has no rows.</summary>
-    public string? Witness { get; set; }
-
-    /// <summary>Who sent each of the updates.</summary>
-    public List<Editor> Authors { get; } = [];
-
-    /// <summary>All that is settled with this write, in the order in which it came.</summary>
-    public List<Waiting> Settled { get; } = [];
-
-    /// <summary>Whether it is a fold that holds nothing new, so that nobody misses it if it is refused.</summary>
-    public bool IsOptional { get; set; }
-
-    public bool IsFold => Updates.Count > 0 && Removed.Count > 0;
-
-    public bool IsEmpty => Updates.Count == 0 && Removed.Count == 0;
-}
-
 /// <summary>Makes a room's writes, one after the other. What comes during one write shares the next row.</summary>
-internal sealed class WriteQueue(StoredRows rows)
+/// <param name="rows">The document's rows.</param>
+/// <param name="askForState">Asks an editor for its whole state.</param>
+internal sealed class WriteQueue(StoredRows rows, Action<Editor> askForState)
 {
     private const int SharedRowBytes = 256 << 10;
 
-    /// <summary>The new row and the search for another witness are operations too.</summary>
-    private const int MostRemoved = Transaction.MaximumOperations - 2;
-
     private readonly Queue<Waiting> _waiting = new();
 
-    /// <summary>Rows that a committed fold covers, and that did not fit into its transaction.</summary>
-    private readonly Queue<string> _covered = new();
+    /// <summary>The remaining steps of the fold that is under way.</summary>
+    private readonly Queue<RoomWrite> _steps = new();
 
     /// <summary>The editors that lost an update. What they sent after it would leave a gap.</summary>
     private readonly HashSet<Editor> _refused = [];
 
-    private List<string> _coveredIfStored = [];
+    private long _waitingMemory;
 
-    public bool IsEmpty => _waiting.Count == 0 && _covered.Count == 0;
+    public bool IsEmpty => _waiting.Count == 0 && _steps.Count == 0;
+
+    /// <summary>The bytes of memory for all that is not stored yet.</summary>
+    public long Memory => _steps.Count == 0
+        ? _waitingMemory
+        : _waitingMemory + _steps.SelectMany(static step => step.Updates).Sum(static part => (long)part.Bytes.Length);
 
     public void Add(Waiting waiting)
     {
-        waiting.From.CountUnstored(waiting.Cost);
+        Account(waiting, 1);
         _waiting.Enqueue(waiting);
     }
 
@@ -74,19 +39,19 @@ internal sealed class WriteQueue(StoredRows rows)
             return null;
         }
 
-        var write = new RoomWrite();
-        if (_covered.Count > 0)
+        if (_steps.TryDequeue(out var step))
         {
-            while (write.Removed.Count < MostRemoved && _covered.TryDequeue(out var id))
-            {
-                write.Removed.Add(id);
-            }
-
-            return write;
+            return step;
         }
 
+        if (_waiting.Peek().IsFold)
+        {
+            return BeginFold(_waiting.Dequeue());
+        }
+
+        var write = new RoomWrite();
         var size = 0;
-        while (!write.IsFold && _waiting.TryPeek(out var next))
+        while (_waiting.TryPeek(out var next))
         {
             if (write.Settled.Count > 0 && (next.IsFold || size + next.Cost > SharedRowBytes))
             {
@@ -95,7 +60,7 @@ internal sealed class WriteQueue(StoredRows rows)
 
             size += next.Cost;
             write.Settled.Add(_waiting.Dequeue());
-            if (next.Update is { } update && !_refused.Contains(next.From) && !(next.IsFold && TryFold(write, next)))
+            if (next.Update is { } update && next.From.Overflow is null && !_refused.Contains(next.From))
             {
                 AddUpdate(write, next.From, update);
             }
@@ -109,22 +74,31 @@ internal sealed class WriteQueue(StoredRows rows)
     /// <param name="refusal">Why it was not committed; null when it was.</param>
     public void Finish(RoomWrite write, Closing? refusal)
     {
-        if (refusal is null)
+        if (refusal is not null)
         {
-            _coveredIfStored.ForEach(_covered.Enqueue);
+            Fail(write, refusal);
         }
-        else if (!write.IsOptional)
+        else if (write.BeginsFold && write.Authors[0] is { Overflow: not null } author)
         {
-            write.Authors.ForEach(author => Refuse(author, refusal));
+            author.Overflow = null;
+            author.TakeHeldQuestions().ForEach(author.Send);
         }
 
-        _coveredIfStored = [];
         foreach (var waiting in write.Settled)
         {
-            waiting.From.CountUnstored(-waiting.Cost);
-            if (waiting.Question is { } question)
+            Account(waiting, -1);
+            if (waiting.Question is not { } question)
+            {
+                continue;
+            }
+
+            if (waiting.From.Overflow is null)
             {
                 waiting.From.Send(question);
+            }
+            else
+            {
+                waiting.From.Hold(question);
             }
         }
     }
@@ -132,11 +106,17 @@ internal sealed class WriteQueue(StoredRows rows)
     /// <summary>Drops all that waits. Its editors are closed, and send it again.</summary>
     public void Clear()
     {
-        _covered.Clear();
+        _steps.Clear();
         while (_waiting.TryDequeue(out var waiting))
         {
-            waiting.From.CountUnstored(-waiting.Cost);
+            Account(waiting, -1);
         }
+    }
+
+    private void Account(Waiting waiting, int sign)
+    {
+        waiting.From.CountUnstored(sign * waiting.Cost);
+        _waitingMemory += sign * waiting.Memory;
     }
 
     private void AddUpdate(RoomWrite write, Editor author, DocumentUpdate update)
@@ -151,13 +131,13 @@ internal sealed class WriteQueue(StoredRows rows)
             : DocumentLimits.Rows;
         if (rows.Size > most)
         {
-            Refuse(author, Closing.Full);
+            Overflow(author, Closing.Full);
             return;
         }
 
         if (rows.Ranges + update.Outline.Ranges > DocumentLimits.Ranges)
         {
-            Refuse(author, Closing.Fragmented);
+            Overflow(author, Closing.Fragmented);
             return;
         }
 
@@ -165,25 +145,46 @@ internal sealed class WriteQueue(StoredRows rows)
         write.Authors.Add(author);
     }
 
-    /// <returns>False when the state is of no use as a fold.</returns>
-    private bool TryFold(RoomWrite write, Waiting fold)
+    private RoomWrite BeginFold(Waiting fold)
     {
-        var state = fold.Update!;
-        var covered = rows.CoveredBy(state.Outline);
-        var grows = DocumentRow.SizeOf(state) > covered.Sum(static row => (long)row.Size);
-        var ranges = rows.Ranges + state.Outline.Ranges - covered.Sum(static row => (long)row.Outline.Ranges);
-        if (covered.Count < 2 || (grows && rows.Size > DocumentLimits.Rows) || ranges > DocumentLimits.Ranges)
+        var steps = _refused.Contains(fold.From) ? [] : FoldPlan.Of(rows, fold.From, fold.Update!);
+        if (steps.Count == 0 && fold.From.Overflow is { } overflow)
         {
-            return false;
+            Refuse(fold.From, overflow);
         }
 
-        var ids = covered.ConvertAll(static row => row.Id);
-        write.Updates.Add(state);
-        write.Authors.Add(fold.From);
-        write.Removed.AddRange(ids.Take(MostRemoved));
-        write.IsOptional = rows.Union.Covers(state.Outline);
-        _coveredIfStored = [.. ids.Skip(MostRemoved)];
-        return true;
+        steps.ForEach(_steps.Enqueue);
+        var first = _steps.TryDequeue(out var step) ? step : new RoomWrite();
+        first.Settled.Add(fold);
+        return first;
+    }
+
+    private void Fail(RoomWrite write, Closing refusal)
+    {
+        _steps.Clear();
+        if (write.IsOptional)
+        {
+            return;
+        }
+
+        foreach (var author in write.Authors)
+        {
+            if (refusal.IsForSpace && !write.IsFold)
+            {
+                Overflow(author, refusal);
+            }
+            else
+            {
+                Refuse(author, refusal);
+            }
+        }
+    }
+
+    /// <summary>An update did not fit. Its editor's whole state has it too, and may take less than the rows.</summary>
+    private void Overflow(Editor editor, Closing cause)
+    {
+        editor.Overflow ??= cause;
+        askForState(editor);
     }
 
     private void Refuse(Editor editor, Closing closing)

@@ -126,7 +126,7 @@ internal sealed partial class NodeHost
             Time = time,
             Log = logging.CreateLogger("RaftCluster.Node.Http"),
         };
-        api.Rooms = new Rooms(feeds, new RoomHost(api));
+        api.Rooms = new Rooms(feeds, new RoomHost(api), budgets);
         Measure(api, connections);
 
         try

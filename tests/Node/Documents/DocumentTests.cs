@@ -260,11 +260,11 @@ public sealed class DocumentTests : IAsyncLifetime
     [Fact]
     public async Task Quota_closes_the_writer_with_1013_and_saves_nothing()
     {
-        await _leader.SendAsync("PUT", "/v1/tables/notes", """{"maxRows":1}""");
+        await _leader.SendAsync("PUT", "/v1/tables/notes", """{"maxBytes":200}""");
         using var editor = await TestEditor.OpenAsync(_leader);
         await editor.SaveAsync(Updates.Insert(1, 0));
 
-        await editor.EditAsync(Updates.Insert(1, 1));
+        await editor.EditAsync(Updates.Insert(1, 1, 200));
         await editor.SendAsync([102, 0]);
 
         Assert.Equal(1013, await editor.ClosedAsync());

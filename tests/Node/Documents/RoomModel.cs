@@ -8,6 +8,9 @@ namespace RaftCluster.Tests.Node.Documents;
 /// </summary>
 internal sealed class RoomModel
 {
+    private static readonly Closing[] _refusals =
+        [Closing.Busy, Closing.LeaderChanged, Closing.Busy with { IsForSpace = true }];
+
     private readonly Random _random;
     private readonly Site[] _sites;
     private readonly List<Person> _people = [];
@@ -32,7 +35,7 @@ internal sealed class RoomModel
         {
             0 => () => Crash(site),
             < 5 => () => Disconnect(person),
-            < 10 => () => Commit(site, _random.GetItems<Closing?>([Closing.Busy, Closing.LeaderChanged], 1)[0]),
+            < 12 => () => Commit(site, _refusals[_random.Next(_refusals.Length)]),
             < 40 => () => site.Room.Tick(_now += TimeSpan.FromSeconds(3)),
             < 80 => () => Connect(person),
             < 130 => () => person.Up.Enqueue(person.AskSaved()),
@@ -124,12 +127,8 @@ internal sealed class RoomModel
     {
         while (most-- > 0 && person.Editor?.TryTake(out var next) == true)
         {
-            var messages = next.Rows?.SelectMany(row => DocumentRow.Read(person.Site.History[row.Id])!)
-                .Select(update => Messages.OfUpdate(update.Bytes));
-            foreach (var message in messages ?? [next.Message!])
-            {
-                Take(person, EditorMessage.Read(message));
-            }
+            var message = next.Message ?? next.Sync!.ToMessage(row => DocumentRow.Read(person.Site.History[row.Id]));
+            Take(person, EditorMessage.Read(message));
         }
     }
 
@@ -144,7 +143,8 @@ internal sealed class RoomModel
                 break;
             case EditorMessage.WhatIsNew { Known: var known }:
                 var isFold = known.Ranges.IsEmpty && person.AnsweredOn == person.Editor;
-                var state = person.IsFaulty && isFold ? person.State with { Removals = new([]) } : person.State;
+                var leavesOut = person.IsFaulty && isFold && person.Editor!.Overflow is null;
+                var state = leavesOut ? person.State with { Removals = new([]) } : person.State;
                 person.AnsweredOn = person.Editor;
                 person.Up.Enqueue(Updates.Answer(state.Beyond(known)));
                 break;

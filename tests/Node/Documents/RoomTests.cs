@@ -4,12 +4,8 @@ using RaftCluster.Node.Documents;
 namespace RaftCluster.Tests.Node.Documents;
 
 /// <summary>The rules of a room, without a node.</summary>
-public sealed class RoomTests
+public sealed class RoomTests : RoomTestBase
 {
-    private readonly HashSet<string> _rows = [];
-    private Room _room = new(new DocumentMeters());
-    private long _revision;
-
     [Fact]
     public void Model_loses_nothing_that_was_saved_or_seen()
     {
@@ -35,7 +31,7 @@ public sealed class RoomTests
     public void Saved_waits_for_the_first_sync_answer_and_its_commit()
     {
         var editor = new Editor(mayWrite: true);
-        _room.Join(editor);
+        Room.Join(editor);
         Send(editor, [102, 1, 7]);
         Commit();
         Assert.Empty(Got(editor).OfType<EditorMessage.IsSaved>());
@@ -56,11 +52,11 @@ public sealed class RoomTests
         Send(editor, Messages.OfUpdate(Updates.Insert(1, 0, 2)));
         Commit();
 
-        Assert.Single(_rows);
+        Assert.Single(Rows);
     }
 
     [Fact]
-    public void Fold_of_more_rows_than_a_transaction_holds_leaves_one()
+    public void Fold_of_moreRows_than_a_transaction_holds_leaves_one()
     {
         var editor = Join();
         Type(editor, 2500);
@@ -69,7 +65,7 @@ public sealed class RoomTests
         Send(editor, Updates.Answer(Updates.Insert(1, 0, 2500)));
         Commit();
 
-        Assert.Single(_rows);
+        Assert.Single(Rows);
         Assert.False(editor.IsClosed);
     }
 
@@ -81,9 +77,9 @@ public sealed class RoomTests
         var silent = Assert.Single(editors, editor => Got(editor).OfType<EditorMessage.WhatIsNew>().Any());
         var other = editors.Single(editor => editor != silent);
 
-        _room.Tick(TimeSpan.FromSeconds(29));
+        Room.Tick(TimeSpan.FromSeconds(29));
         Assert.Empty(Got(other).OfType<EditorMessage.WhatIsNew>());
-        _room.Tick(TimeSpan.FromSeconds(30));
+        Room.Tick(TimeSpan.FromSeconds(30));
         Assert.Single(Got(other).OfType<EditorMessage.WhatIsNew>());
     }
 
@@ -92,7 +88,7 @@ public sealed class RoomTests
     [InlineData(300, 1)]
     public void Room_that_folds_early_asks_after_fewer_updates(int updates, int questions)
     {
-        _room = new Room(new DocumentMeters(), Folding.MostEarly);
+        Room = new Room(new DocumentMeters(), Folding.MostEarly);
         var editor = Join();
 
         Type(editor, updates);
@@ -106,10 +102,10 @@ public sealed class RoomTests
         var editor = Join();
         Type(editor, Folding.LeastUpdates);
 
-        _room.Receive(editor, new EditorMessage.LongAnswer());
+        Room.Receive(editor, new EditorMessage.LongAnswer());
 
         Assert.False(editor.IsClosed);
-        Assert.Equal(Folding.LeastUpdates, _rows.Count);
+        Assert.Equal(Folding.LeastUpdates, Rows.Count);
     }
 
     [Fact]
@@ -117,47 +113,12 @@ public sealed class RoomTests
     {
         var editor = Join();
         Type(editor, 3);
-        _room.Apply(++_revision, [new RowChange(_rows.First(), null)]);
+        Apply(new RowChange(Rows.Keys.First(), null));
 
-        _room.Tick(TimeSpan.FromSeconds(1));
+        Room.Tick(TimeSpan.FromSeconds(1));
         Assert.Empty(Got(editor));
-        _room.Tick(TimeSpan.FromSeconds(6));
+        Room.Tick(TimeSpan.FromSeconds(6));
         Assert.IsType<EditorMessage.WhatIsNew>(Assert.Single(Got(editor)));
-    }
-
-    [Fact]
-    public async Task Full_document_takes_removals_and_no_insertions()
-    {
-        var editor = Join();
-        for (var client = 1; client <= 5; client++)
-        {
-            Send(editor, Messages.OfUpdate(Updates.Insert(client, 0, 2_600_000)));
-            Commit();
-        }
-
-        Send(editor, Messages.OfUpdate(Updates.Of([], new ClockRange(1, 0, 9))));
-        Commit();
-        Send(editor, Messages.OfUpdate(Updates.Insert(9, 0)));
-        Commit();
-
-        Assert.Equal(6, _rows.Count);
-        Assert.True(editor.IsClosed);
-        Assert.Equal(Closing.Full, await editor.Closed);
-    }
-
-    [Fact]
-    public async Task Document_of_too_many_ranges_takes_no_more()
-    {
-        var editor = Join();
-        var ranges = Enumerable.Range(0, DocumentLimits.Ranges + 1).Select(client => new ClockRange(client, 0, 1));
-        var update = new DocumentUpdate(Updates.Empty, new UpdateOutline(new([]), new([.. ranges])));
-
-        _room.Receive(editor, new EditorMessage.Edit(update, IsAnswer: false));
-        Commit();
-
-        Assert.Empty(_rows);
-        Assert.True(editor.IsClosed);
-        Assert.Equal(Closing.Fragmented, await editor.Closed);
     }
 
     [Fact]
@@ -183,86 +144,70 @@ public sealed class RoomTests
         Assert.Equal([(1, 5, true)], PresenceAt(bob));
         Assert.Equal([(1, 5, true)], PresenceAt(Join(keepsMessages: true)));
 
-        _room.Leave(ada);
+        Room.Leave(ada);
 
         Assert.Equal([(1, 5, false)], PresenceAt(bob));
         Assert.Empty(PresenceAt(Join(keepsMessages: true)));
     }
 
     [Fact]
-    public async Task Too_much_presence_closes_its_editor_and_reaches_nobody()
+    public void Too_much_presence_is_dropped_and_its_editor_stays()
     {
         var (ada, bob) = (Join(), Join());
 
         Send(ada, Updates.Presence(1, 1, $"\"{new string('x', DocumentLimits.Presence)}\""));
+        Send(ada, Updates.Presence(1, WireReader.Largest + 1, "{}"), Updates.Presence(1, 2, "{}"));
 
-        Assert.DoesNotContain((1, 1, true), PresenceAt(bob));
-        Assert.True(ada.IsClosed);
-        Assert.Equal(Closing.LongPresence, await ada.Closed);
+        Assert.Equal([(1, 2, true)], PresenceAt(bob));
+        Assert.False(ada.IsClosed);
     }
 
     [Fact]
-    public void Quiet_room_sends_heartbeats()
+    public void Reader_cannot_replace_the_presence_of_a_writer()
+    {
+        var (writer, reader) = (Join(), Join(new Editor(mayWrite: false)));
+        Send(writer, Updates.Presence(1, 0, "{}"));
+
+        Send(reader, Updates.Presence(1, 9, "{}"), Updates.Presence(1, 10, null), Updates.Presence(2, 0, "{}"));
+
+        Assert.Equal([(2, 0, true)], PresenceAt(writer));
+    }
+
+    [Fact]
+    public void Editor_gets_all_that_it_lacks_as_one_update_and_none_before()
+    {
+        var (author, visitor) = (Join(), new Editor(mayWrite: true));
+        Edit(author, Updates.Insert(1, 0, 11));
+        Room.Join(visitor);
+        Edit(author, Updates.Of([], new ClockRange(1, 0, 11)));
+        Edit(author, Updates.Insert(1, 11, 5));
+
+        Send(visitor, Messages.AskForNews(new ClockSet([new ClockRange(1, 0, 4)])));
+
+        var lacked = Assert.Single(Got(visitor).OfType<EditorMessage.Edit>());
+        Assert.True(lacked.IsAnswer);
+        Assert.Equal([new ClockRange(1, 4, 16)], lacked.Update.Outline.Items.Ranges.ToArray());
+        Assert.Equal([new ClockRange(1, 0, 11)], lacked.Update.Outline.Removals.Ranges.ToArray());
+    }
+
+    [Fact]
+    public void Rows_of_one_transaction_reach_an_editor_as_one_update()
     {
         var editor = Join();
 
-        _room.Tick(TimeSpan.FromSeconds(15));
+        Apply(RowOf("a", Updates.Of([], new ClockRange(1, 0, 1))), RowOf("b", Updates.Insert(1, 0, 2)));
+
+        var update = Assert.IsType<EditorMessage.Edit>(Assert.Single(Got(editor))).Update;
+        Assert.Equal((1, 1), (update.Outline.Items.Ranges.Length, update.Outline.Removals.Ranges.Length));
+    }
+
+    [Fact]
+    public void QuietRoom_sends_heartbeats()
+    {
+        var editor = Join();
+
+        Room.Tick(TimeSpan.FromSeconds(15));
 
         Assert.Empty(Assert.IsType<EditorMessage.Present>(Assert.Single(Got(editor))).States);
-    }
-
-    private static List<EditorMessage> Got(Editor editor)
-    {
-        var messages = new List<EditorMessage>();
-        while (editor.TryTake(out var next))
-        {
-            messages.Add(EditorMessage.Read(next.Message));
-        }
-
-        return messages;
-    }
-
-    private static List<(long Client, long Clock, bool IsThere)> PresenceAt(Editor editor) =>
-    [
-        .. Got(editor).OfType<EditorMessage.Present>().SelectMany(present => present.States)
-            .Select(state => (state.Client, state.Clock, state.Json is not null)),
-    ];
-
-    private Editor Join(bool keepsMessages = false)
-    {
-        var editor = new Editor(mayWrite: true);
-        _room.Join(editor);
-        Send(editor, Updates.Answer(Updates.Empty));
-        _ = keepsMessages ? null : Got(editor);
-        return editor;
-    }
-
-    private void Send(Editor editor, params byte[][] messages) =>
-        Array.ForEach(messages, message => _room.Receive(editor, EditorMessage.Read(message)));
-
-    private void Type(Editor editor, int count)
-    {
-        for (var clock = 0; clock < count; clock++)
-        {
-            Send(editor, Messages.OfUpdate(Updates.Insert(1, clock)));
-            Commit();
-        }
-    }
-
-    private void Commit()
-    {
-        while (_room.NextWrite() is { } write)
-        {
-            var changes = write.Removed.ConvertAll(id => new RowChange(id, null));
-            _rows.ExceptWith(write.Removed);
-            if (write.Updates.Count > 0)
-            {
-                changes.Add(new RowChange(write.Id, DocumentRow.Write(write.Updates)));
-                _rows.Add(write.Id);
-            }
-
-            _room.Apply(++_revision, changes);
-            _room.Finish(write, refusal: null);
-        }
     }
 }

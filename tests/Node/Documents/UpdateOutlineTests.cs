@@ -120,7 +120,7 @@ public sealed class UpdateOutlineTests
         golden.GetProperty(name).EnumerateArray().Select(range =>
             new ClockRange(range[0].GetInt64(), range[1].GetInt64(), range[1].GetInt64() + range[2].GetInt64()));
 
-    private static byte[][] GoldenUpdates() =>
+    internal static byte[][] GoldenUpdates() =>
         [.. Golden("yjs13").Concat(Golden("yjs14")).Select(
             golden => golden.GetProperty("update").GetBytesFromBase64())];
 

@@ -41,6 +41,11 @@ internal static class Updates
 
     public static byte[] Insert(long client, long clock, long length = 1) => Of([new(client, clock, clock + length)]);
 
+    /// <summary>The state of a client whose first clocks are all deleted, and collected by Yjs.</summary>
+    public static byte[] Collected(long client, long length) => new WireWriter()
+        .Number(1).Number(1).Number(client).Number(0).Number(0).Number(length)
+        .Number(1).Number(client).Number(1).Number(0).Number(length).Written.ToArray();
+
     public static byte[] Answer(byte[] update) => new WireWriter().Number(0).Number(1).EndWith(update);
 
     public static byte[] Presence(long client, long clock, string? json) =>

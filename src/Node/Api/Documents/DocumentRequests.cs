@@ -58,17 +58,19 @@ internal static class DocumentRequests
 
     /// <summary>Makes the editor of a request, whose token is checked now and for as long as it stays.</summary>
     /// <returns>Why it may not read the document; null when it may.</returns>
-    public static Problem? Admit(NodeServices node, Credentials shown, DocumentName name, out Editor editor)
+    public static Problem? Admit(RequestContext request, Credentials shown, DocumentName name, out Editor editor)
     {
+        var node = request.Node;
+        var memory = node.Budgets.EditorMessages.Open(request.BudgetOwner);
         if (node.Authenticator is not { } authenticator)
         {
-            editor = new Editor(mayWrite: true);
+            editor = new Editor(mayWrite: true, check: null, memory);
             return null;
         }
 
         var mayWrite = Refuse(Right.Write) is null;
         editor = new Editor(
-            mayWrite, () => Refuse(mayWrite ? Right.Write : Right.Read) is { } over ? ClosingOf(over) : null);
+            mayWrite, () => Refuse(mayWrite ? Right.Write : Right.Read) is { } over ? ClosingOf(over) : null, memory);
         return mayWrite ? null : Refuse(Right.Read);
 
         Problem? Refuse(Right right)

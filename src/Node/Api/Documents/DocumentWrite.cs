@@ -14,7 +14,8 @@ internal sealed class DocumentWrite(DocumentName name, RoomWrite write) : Change
     /// <returns>False when the document has no rows any more.</returns>
     public bool TryOtherWitness(Outcome.Transacted missed)
     {
-        if (missed.Results is not [OperationResult.Ranged { Rows: [var row] }])
+        if (missed.Results is not [OperationResult.Ranged { Rows: [var row] }]
+            || row.Key.Span.SequenceEqual(name.KeyOf(DocumentRow.RemovedId)))
         {
             return false;
         }

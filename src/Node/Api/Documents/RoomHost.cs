@@ -47,6 +47,7 @@ internal sealed partial class RoomHost(NodeServices node) : IRoomHost
         {
             null => null,
             { Code: ProblemCode.NoLeader or ProblemCode.CommitTimeout } => new(Closing.Restart, problem.Detail),
+            { Code: ProblemCode.QuotaExceeded } => new(Closing.Later, problem.Detail) { IsForSpace = true },
             { Code: ProblemCode.Fenced } => new(Closing.Refused + 409, "a lock guards the document's rows"),
             _ => DocumentRequests.ClosingOf(problem),
         };

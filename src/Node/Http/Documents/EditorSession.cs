@@ -1,3 +1,4 @@
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Documents;
 
 namespace RaftCluster.Node.Http.Documents;
@@ -8,7 +9,7 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
     /// <summary>A long message is sent in parts, so that no connection holds a copy of all of it.</summary>
     private const int Part = 32 << 10;
 
-    private const int LongRow = 256 << 10;
+    private const int LongRows = 256 << 10;
 
     /// <summary>Runs until the editor is closed, or has left.</summary>
     public async Task RunAsync()
@@ -38,7 +39,8 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
         {
             using (var reader = new MessageReader(socket.Socket, call.Api.Bodies.PartOf(call.Http), call.Api.Time))
             {
-                while (!editor.IsClosed && await reader.ReadAsync() is { } message)
+                var longMessages = call.Api.Rooms.LongMessages;
+                while (!editor.IsClosed && await reader.ReadAsync(editor, longMessages) is { } message)
                 {
                     if (message is EditorMessage.Edit)
                     {
@@ -77,40 +79,53 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
         {
             while (editor.TryTake(out var next))
             {
-                await (next.Message is { } message ? SendAsync(message) : SendRowsAsync(next.Rows!, next.Revision));
+                await (next.Message is { } message ? SendAsync(message) : SendAsync(next.Sync!));
             }
         }
     }
 
-    private async ValueTask SendRowsAsync(List<StoredRow> rows, long revision)
+    private async ValueTask SendAsync(SyncResponse response)
     {
-        foreach (var row in rows.TakeWhile(_ => !editor.IsClosed))
+        using var memory = call.Api.Budgets.EditorMessages.Open(editor.Owner);
+        var turn = response.RowBytes > LongRows ? call.Api.Rooms.LongMessages : null;
+        await (turn?.WaitAsync() ?? Task.CompletedTask);
+        byte[] message;
+        try
         {
-            var turns = row.Size > LongRow ? call.Api.Rooms.LongRows : null;
-            await (turns?.WaitAsync() ?? Task.CompletedTask);
-            try
-            {
-                await SendRowAsync(row, revision);
-            }
-            finally
-            {
-                _ = turns?.Release();
-            }
+            message = editor.IsClosed ? [] : Build(response, memory);
         }
+        finally
+        {
+            _ = turn?.Release();
+        }
+
+        await SendAsync(message);
     }
 
-    private async ValueTask SendRowAsync(StoredRow row, long revision)
+    /// <returns>Nothing if the editor had to be closed.</returns>
+    private byte[] Build(SyncResponse response, Reservation memory)
     {
-        if (editor.IsClosed || room.Read(row, revision) is not { } updates)
+        // A new editor needs all that the rows hold in base64, so it can be rejected before they are read.
+        var expected = response.Known.Ranges.IsEmpty ? response.RowBytes / 4 * 3 : 0;
+        if (!memory.TryResize(expected, Admission.OrAlone))
+        {
+            editor.Close(Closing.Busy);
+            return [];
+        }
+
+        if (response.ToMessage(row => room.Read(row, response.Revision)) is not { } message)
         {
             editor.Close(Closing.Compacted);
-            return;
+            return [];
         }
 
-        foreach (var update in updates)
+        if (!memory.TryResize(message.Length, Admission.OrAlone))
         {
-            await SendAsync(Messages.OfUpdate(update.Bytes));
+            editor.Close(Closing.Busy);
+            return [];
         }
+
+        return message;
     }
 
     private async ValueTask SendAsync(byte[] message)

@@ -17,8 +17,10 @@ internal sealed class MessageReader(WebSocket socket, BodyRoom room, TimeProvide
     private int _taken;
 
     /// <summary>The next message. It keeps its room until the one after is asked for.</summary>
+    /// <param name="editor">The editor, whose whole state may be longer than its other messages.</param>
+    /// <param name="longMessages">The turn for parsing a long message.</param>
     /// <returns>Null when the editor has closed the connection.</returns>
-    public async ValueTask<EditorMessage?> ReadAsync()
+    public async ValueTask<EditorMessage?> ReadAsync(Editor editor, SemaphoreSlim longMessages)
     {
         Dispose();
         var (buffer, length) = (_short, 0);
@@ -33,7 +35,19 @@ internal sealed class MessageReader(WebSocket socket, BodyRoom room, TimeProvide
             }
 
             length += part.Count;
-            if (length > DocumentLimits.Message)
+            var isState = editor.RowsToFold > 0 && buffer is [Messages.Sync, Messages.Step2, ..];
+            var longest = DocumentLimits.MessageHeader + (isState ? DocumentLimits.State : DocumentLimits.Update);
+            var lacksMemory = !part.EndOfMessage
+                && length == buffer.Length
+                && length <= longest
+                && !TryGrow(ref buffer, longest);
+            if (lacksMemory && !(isState && editor.Overflow is null))
+            {
+                return new EditorMessage.Refused(Closing.Busy);
+            }
+
+            // A fold can wait for another time, so a state that there is no memory for is skipped too.
+            if (length > longest || lacksMemory)
             {
                 var message = EditorMessage.OfTooLong(buffer);
                 return message is EditorMessage.Refused || part.EndOfMessage || await SkipAsync(buffer)
@@ -45,19 +59,22 @@ internal sealed class MessageReader(WebSocket socket, BodyRoom room, TimeProvide
             {
                 break;
             }
-
-            if (length == buffer.Length && !TryGrow(ref buffer))
-            {
-                return new EditorMessage.Refused(Closing.Busy);
-            }
         }
 
-        if (length > ParsedAtOnce)
+        if (length <= ParsedAtOnce)
         {
-            await Task.Yield();
+            return EditorMessage.Read(buffer.AsSpan(0, length));
         }
 
-        return EditorMessage.Read(buffer.AsSpan(0, length));
+        await longMessages.WaitAsync().ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        try
+        {
+            return EditorMessage.Read(buffer.AsSpan(0, length));
+        }
+        finally
+        {
+            _ = longMessages.Release();
+        }
     }
 
     /// <summary>Gives the room of the last message back.</summary>
@@ -79,9 +96,9 @@ internal sealed class MessageReader(WebSocket socket, BodyRoom room, TimeProvide
             : new(receiving.AsTask().WaitAsync(room.LongestStall, time));
     }
 
-    private bool TryGrow(ref byte[] buffer)
+    private bool TryGrow(ref byte[] buffer, int longest)
     {
-        var length = Math.Min(4 * buffer.Length, DocumentLimits.Message + 1);
+        var length = Math.Min(4 * buffer.Length, longest + 1);
         if (!room.TryTake(length - _taken))
         {
             return false;

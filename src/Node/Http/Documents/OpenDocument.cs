@@ -49,7 +49,7 @@ internal static class OpenDocument
         (name, editor) = (null!, null!);
         return TablePath.Read(call, out var table)
             ?? DocumentRequests.ReadName(table, PercentEncoding.Decode(call.KeyText), out name)
-            ?? DocumentRequests.Admit(call.Api, shown, name, out editor)
+            ?? DocumentRequests.Admit(call, shown, name, out editor)
             ?? call.Query.RefuseRest()
             ?? CheckHandshake(call)
             ?? FeedQuery.Enter(call.Api.Feeds);
@@ -68,6 +68,14 @@ internal static class OpenDocument
 
     private static async ValueTask PipeAsync(Call call, Credentials shown, Member leader)
     {
+        using var file = call.Api.Budgets.ForwardingSockets.TryReserve(1, call.BudgetOwner);
+        if (file is null)
+        {
+            await call.RefuseAsync(
+                new Problem(ProblemCode.Overloaded, "this node has no more sockets to the leader") { Retryable = true });
+            return;
+        }
+
         var (opened, refusal) = await call.Api.Forwarder.OpenSocketAsync(call, leader, shown);
         using var toLeader = opened;
         if (toLeader is null)

@@ -1,0 +1,55 @@
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Documents;
+
+/// <summary>Plans the transactions that replace a document's rows by an editor's whole state.</summary>
+internal static class FoldPlan
+{
+    /// <summary>The new row and the search for another witness are operations too.</summary>
+    private const int MaximumRemoved = Transaction.MaximumOperations - 2;
+
+    /// <summary>
+    /// The steps, in order. A row goes only once the parts so far cover it, so a fold may stop after any step. Only
+    /// rows that are there now go: otherwise two sites could each remove the other's parts.
+    /// </summary>
+    /// <returns>None if the state is of no use, or would take the document beyond its limits.</returns>
+    public static List<RoomWrite> Of(StoredRows rows, Editor author, DocumentUpdate state)
+    {
+        var covered = rows.CoveredBy(state.Outline);
+        var isNeeded = author.Overflow is not null || !rows.Union.Covers(state.Outline);
+        var size = rows.Size + DocumentRow.SizeOf(state) - covered.Sum(static row => (long)row.Size);
+        var ranges = rows.Ranges + state.Outline.Ranges - covered.Sum(static row => (long)row.Outline.Ranges);
+        if ((!isNeeded && covered.Count < 2)
+            || size > Math.Max(rows.Size, DocumentLimits.Rows)
+            || ranges > DocumentLimits.Ranges
+            || UpdateMerge.Split(state, rows.Union.Items) is not { } parts)
+        {
+            return [];
+        }
+
+        var steps = new List<RoomWrite>();
+        var written = UpdateOutline.Union([]);
+        foreach (var part in parts)
+        {
+            written = UpdateOutline.Union([written, part.Outline]);
+            var isReplaced = covered.ToLookup(row => written.Covers(row.Outline));
+            covered = [.. isReplaced[false]];
+
+            var step = new RoomWrite(isFold: true) { IsOptional = !isNeeded || steps.Count > 0 };
+            step.Updates.Add(part);
+            step.Authors.Add(author);
+            steps.Add(step);
+            foreach (var row in isReplaced[true])
+            {
+                if (steps[^1].Removed.Count == MaximumRemoved)
+                {
+                    steps.Add(new RoomWrite(isFold: true) { IsOptional = true });
+                }
+
+                steps[^1].Removed.Add(row.Id);
+            }
+        }
+
+        return steps;
+    }
+}

@@ -1,0 +1,44 @@
+using RaftCluster.Node.Budgets;
+
+namespace RaftCluster.Node.Documents;
+
+/// <summary>A long message for several editors, which counts once until the last of them has it.</summary>
+internal sealed class SharedMessage(Reservation reservation)
+{
+    private int _users = 1;
+
+    public void Retain() => Interlocked.Increment(ref _users);
+
+    public void Release()
+    {
+        if (Interlocked.Decrement(ref _users) == 0)
+        {
+            reservation.Dispose();
+        }
+    }
+}
+
+/// <summary>A room's share of the node's memory. It counts against whoever opened the room.</summary>
+/// <param name="state">For the outlines of its rows, its presence, and the updates that wait to be stored.</param>
+/// <param name="messages">The pool for what waits to be sent.</param>
+internal sealed class RoomMemory(Reservation state, MemoryBudget messages)
+{
+    /// <summary>Reservations grow in steps, because each change takes a lock of the whole node.</summary>
+    private const int Step = 4 << 10;
+
+    public static RoomMemory Unlimited()
+    {
+        var all = new MemoryBudget("unlimited", long.MaxValue / 4);
+        return new RoomMemory(all.Open(), all);
+    }
+
+    public bool TryResize(long bytes, Admission admission) =>
+        state.TryResize((bytes + Step - 1) / Step * Step, admission);
+
+    /// <returns>Null when there is no memory for the message.</returns>
+    public SharedMessage? TryShare(byte[] message)
+    {
+        var reservation = messages.Open(state.Owner);
+        return reservation.TryResize(message.Length, Admission.OrAlone) ? new SharedMessage(reservation) : null;
+    }
+}

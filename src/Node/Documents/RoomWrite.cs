@@ -1,0 +1,44 @@
+namespace RaftCluster.Node.Documents;
+
+/// <summary>What an editor sent that waits for a write: an update, a fold, or a message 102.</summary>
+/// <param name="From">The editor.</param>
+/// <param name="Update">The update or the fold; null for a message 102.</param>
+/// <param name="Question">The message 102.</param>
+/// <param name="IsFold">Whether the update is the editor's whole state.</param>
+internal sealed record Waiting(Editor From, DocumentUpdate? Update, byte[]? Question = null, bool IsFold = false)
+{
+    public int Cost => DocumentLimits.CostOfMessage + (Update?.Bytes ?? Question!).Length;
+
+    /// <summary>The bytes of memory that it takes, with its outline.</summary>
+    public long Memory => Cost + ((long)(Update?.Outline.Ranges ?? 0) * DocumentLimits.CostOfRange);
+}
+
+/// <summary>One transaction of a room: at most one new row, and rows that a fold has replaced.</summary>
+/// <param name="isFold">Whether it is a step of a fold.</param>
+internal sealed class RoomWrite(bool isFold = false)
+{
+    public string Id { get; } = isFold ? DocumentRow.FoldMark + DocumentRow.NewId() : DocumentRow.NewId();
+
+    /// <summary>The new row's updates; none when there is no new row.</summary>
+    public List<DocumentUpdate> Updates { get; } = [];
+
+    public List<string> Removed { get; } = [];
+
+    /// <summary>A row by which to tell that the document was not removed meanwhile; null if it has no rows.</summary>
+    public string? Witness { get; set; }
+
+    /// <summary>Who sent each of the updates.</summary>
+    public List<Editor> Authors { get; } = [];
+
+    /// <summary>All that is settled with this write, in the order in which it came.</summary>
+    public List<Waiting> Settled { get; } = [];
+
+    /// <summary>Whether it is a step of a fold that holds nothing new, so that nobody misses it.</summary>
+    public bool IsOptional { get; set; }
+
+    public bool IsFold => isFold;
+
+    public bool BeginsFold => isFold && Settled.Count > 0;
+
+    public bool IsEmpty => Updates.Count == 0 && Removed.Count == 0;
+}
