@@ -1,83 +1,196 @@
 // Replicates an RxDB collection with a table of RaftCluster. A document's primary key is the row's key.
-import { deepEqual } from 'rxdb'
+import { createRevision, deepEqual, getAssumedMasterState, now } from 'rxdb'
 import { replicateRxCollection } from 'rxdb/plugins/replication'
 import { Subject } from 'rxjs'
 
 const LONGEST_UPLOAD = 4 << 20
+const DEFINITION_INTERVAL = 15_000
 
-export function replicateRaftCluster({ collection, url, table, prefix = '', headers = {}, onRefused, ...options }) {
-  const send = options.fetch ?? fetch
-  const id = collection.schema.primaryPath
+const warn = (refusal, doc) => console.warn('RaftCluster did not take a document', refusal, doc)
+
+export function replicateRaftCluster({
+  collection, url, table, prefix = '', headers = {}, onRefused = warn, ...options
+}) {
+  const primary = collection.schema.primaryPath
+  const cluster = connect({ url, table, prefix, headers, send: options.fetch ?? fetch })
   const rowOf = doc => {
     if (!doc || doc._deleted) return null
-    const { [id]: _key, _deleted, ...row } = doc
+    const { [primary]: _id, _deleted, ...row } = doc
     return row
   }
-  const docOf = (key, row, _deleted = false) => ({ ...row, [id]: key.slice(prefix.length), _deleted })
-  const call = async (path, expected, init = {}) => {
-    const answer = await send(url + path, { ...init, headers: { ...headers, ...init.headers } })
-    if (!answer.ok && !expected.includes(answer.status)) throw new Error(`${path}: ${await answer.text()}`)
-    return answer
-  }
-  const changes = ({ next, session }, wait, signal) => call(
-    `/v1/changes?table=${table}&prefix=${encodeURIComponent(prefix)}&from=${next}&wait=${wait}`,
-    next ? [400, 410] : [],
-    { signal, headers: { Accept: 'application/json', ...(session && { 'Raft-Session': session }) } })
+  const docOf = (id, row, _deleted = false) => ({ ...row, [primary]: id, _deleted })
 
+  // What RxDB does not know of a pushed document, by its id, until a pull has brought its merged row:
+  //   doc, assumed  what RxDB pushed, and the row that RxDB took for its base
+  //   base          the row that the change was made to, as far as the cluster knows it
+  //   isSent        the cluster has applied it, or may have
+  //   refusal       the cluster did not take it. RxDB can't be told so without losing the document
+  const notes = openNotes(() => replication.internalReplicationState)
+
+  // A document's changes up to this revision are older than what the device has.
+  const floors = new Map()
+
+  // RxDB stores no checkpoint without documents. So this says where to go on from one that it has stored.
+  let quiet
   let cursor
+  let definition
+
   async function pull(checkpoint = { next: 0 }) {
-    const answer = await changes(checkpoint, '1ms')
-    // The history is compacted, or the cluster was restored.
-    if (!answer.ok) return pull()
-    const session = answer.headers.get('Raft-Session')
-    const { events, next } = answer.status === 204
-      ? { events: [], next: Number(answer.headers.get('Raft-Next')) }
-      : await answer.json()
+    await notes.load()
+    definition ??= await cluster.definition()
+    const pushed = [...notes.all].filter(([, note]) => !note.refusal)
+
+    // RxDB ignores a pulled document until it has noted the end of that document's push.
+    if (pushed.length > 0) await replication.internalReplicationState.streamQueue.up
+    const settled = pushed.map(([id]) => [id, notes.all.get(id)]).filter(([, note]) => note && !note.refusal)
+    let position = quiet && deepEqual(quiet.checkpoint, checkpoint) ? quiet.position : checkpoint
     const docs = new Map()
-    if (!checkpoint.next) {
+    for (let isAtEnd = false; !isAtEnd && docs.size === 0;) {
+      [position, isAtEnd] = await readChanges(position, docs)
+    }
+
+    // RxDB takes a pushed document for the cluster's row, although a merge or a default may have changed it.
+    const reads = await Promise.all(settled.map(([id]) => cluster.read(id)))
+    if (replication.isStoppedOrPaused()) return { documents: [], checkpoint }
+    settled.forEach(([id, note], at) => {
+      if (notes.all.get(id) !== note) return
+      notes.all.delete(id)
+      floors.set(id, reads[at].revision)
+      docs.set(id, docOf(id, reads[at].row ?? note.doc, !reads[at].row))
+    })
+    if (settled.length > 0) await notes.save()
+    const documents = [...docs.values()].filter(doc => !notes.all.has(doc[primary]))
+    floors.forEach((floor, id) => floor < position.next && floors.delete(id))
+    quiet = documents.length === 0 ? { checkpoint, position } : undefined
+    cursor = position
+    return { documents, checkpoint: position }
+  }
+
+  // Reads one batch of the feed into docs. Returns the position behind it, and whether nothing more is there.
+  async function readChanges(position, docs) {
+    const shownBy = definition
+    let batch = await cluster.changes(position, '1ms')
+
+    // Other columns change what every row shows, and the feed says nothing of that.
+    const isWhole = !position.next || batch.isGone || position.definition !== shownBy
+    const isRestored = batch.isRestored
+    if (isWhole && position.next) batch = await cluster.changes({ next: 0 }, '1ms')
+    if (isRestored) floors.clear()
+
+    const rows = new Map()
+    if (isWhole) {
       // All rows come, so the others are gone. RxDB keeps the documents that it has yet to push.
-      const local = await collection.find().exec()
-      for (const doc of local) docs.set(prefix + doc.primary, { ...doc.toJSON(), _deleted: true })
+      for (const doc of await collection.find().exec()) rows.set(doc.primary, { row: doc.toJSON(), isGone: true })
     }
-    for (const { key, before, after } of events.flatMap(event => event.changes)) {
-      docs.set(key, docOf(key, after ?? before, !after))
+    for (const { revision, changes } of batch.events) {
+      for (const { key, before, after } of changes) {
+        rows.set(key.slice(prefix.length), { row: after ?? before, isGone: !after, revision })
+      }
     }
-    cursor = { next, session }
-    return { documents: [...docs.values()], checkpoint: cursor }
+    if (isRestored) await reportLost(rows)
+    for (const [id, { row, isGone, revision }] of rows) {
+      const isOld = (isWhole ? batch.next - 1 : revision) < floors.get(id)
+      if (!isOld && !notes.all.has(id)) docs.set(id, docOf(id, row, isGone))
+    }
+    return [{ next: batch.next, session: batch.session, definition: shownBy }, batch.events.length === 0]
   }
 
-  // Without a device's id and number, the cluster compares each column with its base, so a repeat is harmless.
+  // The device may have the last copy of what a restored cluster lacks, and is about to replace it.
+  async function reportLost(rows) {
+    const synced = await getAssumedMasterState(replication.internalReplicationState, [...rows.keys()])
+    for (const [id, { docData }] of Object.entries(synced)) {
+      const { row, isGone } = rows.get(id)
+      if (notes.all.get(id)?.refusal || deepEqual(rowOf(docData), rowOf(docOf(id, row, isGone)))) continue
+      const detail = 'the cluster was restored, and has another version of this document or none'
+      await onRefused({ code: 'out-of-step', table, key: prefix + id, columns: [], detail }, docData)
+    }
+  }
+
+  // RxDB's rule: a returned document was not written, and all others were.
   async function push(pushed) {
-    const writes = pushed
-      .map(({ assumedMasterState: seen, newDocumentState: doc }, at) =>
-        ({ id: `${at}`, rows: [{ table, key: prefix + doc[id], base: rowOf(seen), value: rowOf(doc) }] }))
-      .filter(({ rows: [row] }) => row.base || row.value)
-    const refused = new Map((await upload(writes)).map(refusal => [refusal.id, refusal]))
-    // RxDB takes a pushed document for the cluster's row unless it is told otherwise, and a merge may have changed it.
-    const differing = await Promise.all(writes.map(async ({ id: at, rows: [{ key, value }] }) => {
-      const [doc, refusal] = [pushed[at].newDocumentState, refused.get(at)]
-      if (refusal) await onRefused?.(refusal, doc)
-      if (refusal && refusal.code !== 'conflict') return []
-      const read = await call(`/v1/tables/${table}/rows/${encodeURIComponent(key)}`, [404])
-      const row = await read.json().then(json => read.ok ? json : null)
-      if (deepEqual(row, value)) return []
-      return [row ? docOf(key, row) : { ...doc, _deleted: true }]
-    }))
-    return differing.flat()
+    await notes.load()
+    const changes = pushed.map(({ assumedMasterState, newDocumentState: doc }) => {
+      const assumed = rowOf(assumedMasterState)
+      return { id: doc[primary], doc, assumed, base: assumed, value: rowOf(doc) }
+    })
+    await findBases(changes)
+    for (const { id, doc, assumed, base } of changes) notes.all.set(id, { doc, assumed, base, isSent: true })
+    await notes.save()
+    if (replication.isStopped()) return []
+
+    const refusals = await write(changes)
+    const conflicts = []
+    for (const { id, doc, assumed, base } of changes) {
+      const { row, ...refusal } = refusals.get(id) ?? {}
+      if (refusal.code) await onRefused(refusal, doc)
+      if (refusal.code === 'conflict') conflicts.push(docOf(id, row ?? doc, !row))
+      const isKept = refusal.code && refusal.code !== 'conflict'
+      notes.all.set(id, { doc, assumed, base, isSent: !refusal.code, ...(isKept && { refusal }) })
+    }
+    await notes.save()
+    stream$.next('RESYNC')
+    return conflicts
   }
 
-  // Returns the refusals. An upload that is too long or unreadable is halved, so that no document blocks the others.
-  async function upload(writes) {
-    const body = new Blob([JSON.stringify({ writes })], { type: 'application/json' })
-    const answer = body.size <= LONGEST_UPLOAD && await call('/v1/uploads', [400, 413], { method: 'POST', body })
-    if (answer.ok) return (await answer.json()).refused
-    const detail = answer ? await answer.text() : 'an upload has at most 4 MiB'
-    if (writes.length <= 1) {
-      const code = answer.status === 400 ? 'malformed' : 'too-large'
-      return writes.map(({ id, rows: [{ key }] }) => ({ id, code, table, key, columns: [], detail }))
+  // Corrects the bases that RxDB has wrong: after a refusal, and after an upload whose answer it never got.
+  async function findBases(changes) {
+    const unsure = []
+    for (const change of changes) {
+      const note = notes.all.get(change.id)
+      const isUnnoted = note?.isSent && deepEqual(note.assumed, change.assumed)
+      if (note?.refusal || isUnnoted) change.base = note.base
+      if (isUnnoted && !deepEqual(rowOf(note.doc), change.value)) unsure.push([change, rowOf(note.doc)])
     }
-    const half = writes.length >> 1
-    return [...await upload(writes.slice(0, half)), ...await upload(writes.slice(half))]
+    const refusals = await write(unsure.map(([{ id, base }, value]) => ({ id, base, value })))
+    for (const [change, value] of unsure) {
+      if (!refusals.has(change.id)) change.base = value
+    }
+  }
+
+  // Returns the refusals by id. That of a conflict has the cluster's row.
+  async function write(changes) {
+    const refusals = await cluster.upload(changes.filter(({ base, value }) => base || value))
+    await Promise.all(changes.filter(({ id }) => refusals.get(id)?.code === 'conflict').map(async change => {
+      const { id, base } = change
+      const { row, text } = await cluster.read(id)
+      const { columns } = refusals.get(id)
+      refusals.get(id).row = row
+
+      // A document hides two members of its row, and rounds numbers beyond 2^53. Neither is another's change.
+      const isSame = name => name === primary || name === '_deleted' || deepEqual(row[name], base[name])
+      if (!row || !base || columns.length === 0 || !columns.every(isSame)) return
+      const exact = new Map([...membersOf(text)].filter(([name]) => columns.includes(name)))
+      const again = (await cluster.upload([{ ...change, exact }])).get(id)
+      if (again) refusals.set(id, { ...again, row: (await cluster.read(id)).row })
+      else refusals.delete(id)
+    }))
+    return refusals
+  }
+
+  async function watch() {
+    for (let checked = Date.now(); !end.signal.aborted;) {
+      const pause = await look(Date.now() - checked > DEFINITION_INTERVAL).catch(() => 1000)
+      if (Date.now() - checked > DEFINITION_INTERVAL && pause === null) checked = Date.now()
+      if (pause) await new Promise(resolve => setTimeout(resolve, pause))
+    }
+  }
+
+  // Waits for news, and has RxDB pull them. Returns how long to pause; null after a look at the definition.
+  async function look(atDefinition) {
+    const from = cursor
+    if (!from) return 100
+    if (atDefinition) {
+      definition = await cluster.definition()
+      if (definition !== from.definition) stream$.next('RESYNC')
+      return null
+    }
+    const next = await cluster.wait(from, end.signal)
+    if (!next) {
+      stream$.next('RESYNC')
+      return 50
+    }
+    if (cursor === from && quiet?.position === from) cursor = quiet.position = { ...from, next }
+    return 0
   }
 
   // RxDB pulls again while a batch is full, so a size of 1 has it pull until nothing comes.
@@ -89,15 +202,169 @@ export function replicateRaftCluster({ collection, url, table, prefix = '', head
   const end = new AbortController()
   replication.canceled$.subscribe(isCanceled => isCanceled && end.abort())
   if (options.live !== false) watch()
-  return replication
 
-  async function watch() {
-    while (!end.signal.aborted) {
-      const answer = cursor && await changes(cursor, '20s', end.signal).catch(() => null)
-      await answer?.body?.cancel()
-      if (answer?.status === 204) continue
-      if (answer) stream$.next('RESYNC')
-      await new Promise(resolve => setTimeout(resolve, answer ? 50 : 1000))
-    }
+  async function refusedNote(id) {
+    await replication.startPromise
+    await notes.load()
+    return notes.all.get(id)?.refusal && notes.all.get(id)
   }
+
+  return Object.assign(replication, {
+    /** The documents that the device shows although the cluster refused them, each with its refusal. */
+    async refused() {
+      await refusedNote()
+      return [...notes.all.values()].filter(note => note.refusal).map(({ refusal, doc }) => ({ refusal, doc }))
+    },
+
+    /** Sends a refused document again, as when its table has been made meanwhile. */
+    async retry(id) {
+      const note = await refusedNote(id)
+      if (!note) return
+      const { row: _row, ...refusal } = (await write([{ id, base: note.base, value: rowOf(note.doc) }])).get(id) ?? {}
+      if (refusal.code) await onRefused(refusal, note.doc)
+      if (notes.all.get(id) !== note) return
+      notes.all.set(id, refusal.code ? { ...note, refusal } : { doc: note.doc })
+      await notes.save()
+      stream$.next('RESYNC')
+    },
+
+    /** Gives a refused document up. The device then shows the cluster's row. */
+    async discard(id) {
+      const note = await refusedNote(id)
+      if (!note) return
+      notes.all.set(id, { doc: note.doc })
+      await notes.save()
+      stream$.next('RESYNC')
+    },
+  })
+}
+
+/** The requests for the rows of one table and prefix. */
+function connect({ url, table, prefix, headers, send }) {
+  async function call(path, expected, init = {}) {
+    const response = await send(url + path, { ...init, headers: { ...headers, ...init.headers } })
+    if (!response.ok && !expected.includes(response.status)) throw new Error(`${path}: ${await response.text()}`)
+    return response
+  }
+
+  const feed = ({ next, session }, wait, signal) => call(
+    `/v1/changes?table=${table}&prefix=${encodeURIComponent(prefix)}&from=${next}&wait=${wait}`,
+    next ? [400, 410] : [],
+    { signal, headers: { Accept: 'application/json', ...(session && { 'Raft-Session': session }) } })
+
+  // Without a device's id and number, the cluster compares each column with its base, so a repeat is harmless.
+  // An upload that is too long or unreadable is halved, so that no document blocks the others.
+  async function upload(changes) {
+    if (changes.length === 0) return new Map()
+    const writes = changes.map(({ id, base, value, exact }, at) => {
+      const row = JSON.stringify({ table, key: prefix + id, value }).slice(0, -1)
+      return `{"id":"${at}","rows":[${row},"base":${exact ? textOf(base, exact) : JSON.stringify(base)}}]}`
+    })
+    const body = new Blob([`{"writes":[${writes}]}`], { type: 'application/json' })
+    const response = body.size <= LONGEST_UPLOAD && await call('/v1/uploads', [400, 413], { method: 'POST', body })
+    if (response.ok) return new Map((await response.json()).refused.map(one => [changes[one.id].id, one]))
+    const detail = response ? await response.text() : 'an upload has at most 4 MiB'
+    if (changes.length === 1) {
+      const code = response.status === 400 ? 'malformed' : 'too-large'
+      return new Map([[changes[0].id, { code, table, key: prefix + changes[0].id, columns: [], detail }]])
+    }
+    const half = changes.length >> 1
+    return new Map([...await upload(changes.slice(0, half)), ...await upload(changes.slice(half))])
+  }
+
+  return {
+    upload,
+
+    async changes(position, wait) {
+      const response = await feed(position, wait)
+      const text = await response.text()
+      if (!response.ok) return { isGone: true, isRestored: response.status === 400 }
+      const session = response.headers.get('Raft-Session')
+      if (response.status === 204) return { events: [], next: Number(response.headers.get('Raft-Next')), session }
+      return { ...JSON.parse(text), session }
+    },
+
+    /** Returns how far the feed has come without a change; nothing if there is one. */
+    async wait(position, signal) {
+      const response = await feed(position, '20s', signal)
+      await response.body?.cancel()
+      return response.status === 204 ? Number(response.headers.get('Raft-Next')) : undefined
+    },
+
+    async read(id) {
+      const response = await call(`/v1/tables/${table}/rows/${encodeURIComponent(prefix + id)}`, [404])
+      const text = await response.text()
+      const revision = Number(response.headers.get('Raft-Revision'))
+      return { row: response.ok ? JSON.parse(text) : null, text, revision }
+    },
+
+    /** Changes whenever the table's definition does. */
+    async definition() {
+      const response = await call(`/v1/tables/${table}`, [404])
+      await response.text()
+      return response.ok ? response.headers.get('ETag') : 'absent'
+    },
+  }
+}
+
+/** A map that lies beside the replication's checkpoints, and is encrypted where the documents are. */
+function openNotes(stateOf) {
+  const id = 'note|1'
+  const all = new Map()
+  let stored
+  let loading
+  let saving = Promise.resolve()
+
+  async function load() {
+    [stored] = await stateOf().input.metaInstance.findDocumentsById([id], false)
+    for (const [key, note] of JSON.parse(stored?.docData.raftcluster ?? '[]')) all.set(key, note)
+  }
+
+  async function save() {
+    const { input, events, checkpointKey } = stateOf()
+    const document = {
+      id, itemId: 'note', isCheckpoint: '1', docData: { raftcluster: JSON.stringify([...all]) },
+      _deleted: false, _attachments: {}, _meta: { lwt: now() }, _rev: createRevision(await checkpointKey, stored),
+    }
+    if (events.canceled.getValue()) return
+    const { error: [failure] } = await input.metaInstance.bulkWrite([{ previous: stored, document }], 'raftcluster')
+    stored = failure ? failure.documentInDb ?? stored : document
+    if (failure) throw new Error(`the notes on pushed documents can't be stored: status ${failure.status}`)
+  }
+
+  return {
+    all,
+    load: () => loading ??= load().catch(failure => {
+      loading = undefined
+      throw failure
+    }),
+    save: () => saving = saving.then(save, save),
+  }
+}
+
+/** The members of a JSON object, each value as its text. */
+function membersOf(text) {
+  const members = new Map()
+  let depth = 0
+  let name
+  let start
+  for (const { 0: token, index } of text.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],:]/g)) {
+    if (depth === 1 && name !== undefined && (token === ',' || token === '}')) {
+      members.set(name, text.slice(start, index))
+      name = undefined
+    } else if (depth === 1 && token === ':') {
+      start = index + 1
+    } else if (depth === 1 && name === undefined && token[0] === '"') {
+      name = JSON.parse(token)
+    }
+    if (token === '{' || token === '[') depth++
+    if (token === '}' || token === ']') depth--
+  }
+  return members
+}
+
+/** The JSON of a row, with some of its members as the given texts. */
+function textOf(row, exact) {
+  const members = new Map([...membersOf(JSON.stringify(row)), ...exact])
+  return `{${[...members].map(([name, text]) => `${JSON.stringify(name)}:${text}`)}}`
 }

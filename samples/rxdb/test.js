@@ -5,24 +5,24 @@ import { getRxStorageMemory } from 'rxdb/plugins/storage-memory'
 import { replicateRaftCluster } from './raftcluster.js'
 
 const url = process.argv[2]
+const JSON_TYPE = { 'Content-Type': 'application/json' }
 const schema = {
   version: 0, primaryKey: 'id', type: 'object',
   properties: { id: { type: 'string', maxLength: 100 }, title: { type: 'string' }, done: { type: 'boolean' } },
 }
 
 async function request(method, path, body) {
-  const headers = { 'Content-Type': 'application/json' }
-  const answer = await fetch(url + path, { method, headers, body: JSON.stringify(body) })
+  const answer = await fetch(url + path, { method, headers: JSON_TYPE, body: JSON.stringify(body) })
   assert.ok(answer.ok, path)
   return answer.json()
 }
 
-async function device(name) {
+async function device(name, table = 'todos') {
   const database = await createRxDatabase({ name, storage: getRxStorageMemory(), multiInstance: false })
   const { todos } = await database.addCollections({ todos: { schema } })
   const state = { todos, refused: [], losesAnswers: 0 }
   const replicate = () => replicateRaftCluster({
-    collection: todos, url, table: 'todos', prefix: 'ada/', retryTime: 50,
+    collection: todos, url, table, prefix: 'ada/', retryTime: 50,
     onRefused: (refusal, doc) => state.refused.push(`${refusal.code}:${doc.title}`),
     fetch: async (target, init) => {
       const answer = await fetch(target, init)
@@ -43,7 +43,7 @@ async function allShow(expected, ...devices) {
   for (const { todos } of devices) {
     const show = async () => (await todos.find().exec())
       .map(doc => `${doc.id}=${doc.title}${doc.done ? '!' : ''}`).join(' ')
-    for (const begun = Date.now(); await show() !== expected && Date.now() - begun < 120_000;) {
+    for (const begun = Date.now(); await show() !== expected && Date.now() - begun < (+process.env.W || 120_000);) {
       await new Promise(resolve => setTimeout(resolve, 20))
     }
     assert.equal(await show(), expected)
@@ -83,5 +83,34 @@ await laptop.todos.bulkInsert([
 await allShow('1=long 2=long 3=long 4=long 5=long a=jam! b=milk', phone)
 await laptop.replication.awaitInSync()
 assert.deepEqual(laptop.refused.sort(), ['malformed:deep', 'too-large:huge'])
+
+// A refused document stays until the app gives it up.
+assert.deepEqual((await laptop.replication.refused()).map(({ doc }) => doc.id).sort(), ['deep', 'huge'])
+await laptop.replication.discard('deep')
+await laptop.replication.discard('huge')
+await allShow('1=long 2=long 3=long 4=long 5=long a=jam! b=milk', laptop)
+
+// A row that no document shows exactly can be changed and deleted.
+await laptop.todos.bulkRemove(['1', '2', '3', '4', '5'])
+for (const id of ['x', 'y']) {
+  const body = `{"id":"${id}","title":"big","count":9007199254740993,"list":[{"a":"}, \\""}]}`
+  await fetch(`${url}/v1/tables/todos/rows/ada/${id}`, { method: 'PUT', headers: JSON_TYPE, body })
+}
+await allShow('a=jam! b=milk x=big y=big', laptop)
+await (await laptop.todos.findOne('x').exec()).remove()
+await laptop.patch('y', { title: 'small', count: 1 })
+await allShow('a=jam! b=milk y=small', phone, laptop)
+assert.equal(laptop.refused.length, 2)
+
+// Rows show a column that was added while the device was away.
+await request('PUT', '/v1/tables/typed', { columns: [{ name: 'title', type: 'string' }] })
+await request('PUT', '/v1/tables/typed/rows/ada/t', { title: 'tea' })
+const tablet = await device('tablet', 'typed')
+await allShow('t=tea', tablet)
+await tablet.replication.cancel()
+const columns = [{ name: 'title', type: 'string' }, { name: 'done', type: 'boolean', default: true }]
+await request('PUT', '/v1/tables/typed', { columns })
+tablet.start()
+await allShow('t=tea!', tablet)
 console.log('done')
 process.exit(0)

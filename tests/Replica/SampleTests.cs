@@ -31,13 +31,18 @@ public sealed class SampleTests
     }
 
     [Fact]
-    public async Task RxDB_syncs_over_a_lost_answer_a_conflict_and_a_compaction()
+    public Task RxDB_syncs_over_a_lost_answer_a_conflict_and_a_compaction() => RunRxDbAsync("test.js");
+
+    [Fact]
+    public Task RxDB_loses_no_edit_that_nobody_contradicts() => RunRxDbAsync("model.js");
+
+    private static async Task RunRxDbAsync(string script)
     {
         var sample = Path.Combine(Repository.Root, "samples/rxdb");
         Assert.SkipUnless(Directory.Exists($"{sample}/node_modules"), "needs 'npm ci' in samples/rxdb");
         await using var node = await TestNode.LeaderAsync();
         using var test = Process.Start(
-            new ProcessStartInfo("node", [$"{sample}/test.js", $"http://{node.Self.Url.Authority}"])
+            new ProcessStartInfo("node", [$"{sample}/{script}", $"http://{node.Self.Url.Authority}"])
             {
                 RedirectStandardError = true,
                 RedirectStandardOutput = true,
