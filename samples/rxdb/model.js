@@ -22,7 +22,7 @@ async function request(method, path, body) {
 }
 
 async function until(what, read, expected) {
-  for (const begun = Date.now(); !isDeepStrictEqual(await read(), expected) && Date.now() - begun < (+process.env.W || 120_000);) {
+  for (const begun = Date.now(); !isDeepStrictEqual(await read(), expected) && Date.now() - begun < 120_000;) {
     await new Promise(resolve => setTimeout(resolve, 20))
   }
   assert.deepEqual({ [what]: await read() }, { [what]: expected })

@@ -43,7 +43,7 @@ async function allShow(expected, ...devices) {
   for (const { todos } of devices) {
     const show = async () => (await todos.find().exec())
       .map(doc => `${doc.id}=${doc.title}${doc.done ? '!' : ''}`).join(' ')
-    for (const begun = Date.now(); await show() !== expected && Date.now() - begun < (+process.env.W || 120_000);) {
+    for (const begun = Date.now(); await show() !== expected && Date.now() - begun < 120_000;) {
       await new Promise(resolve => setTimeout(resolve, 20))
     }
     assert.equal(await show(), expected)
