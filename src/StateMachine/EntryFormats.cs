@@ -72,6 +72,12 @@ public static class EntryFormats
     /// <summary>The oldest format that has <see cref="Operation.SaveProgress"/>.</summary>
     public const byte OfSubscriptions = 5;
 
+    /// <summary>
+    /// The oldest format whose readers know <see cref="SystemTables.SubscriptionInfo"/>, parked lanes in a
+    /// subscription's progress, and several former secrets.
+    /// </summary>
+    public const byte OfSubscriptionInfo = 6;
+
     /// <summary>The oldest format that has keys longer than <see cref="FieldLimits.MaximumKeyLength"/>.</summary>
     public const byte OfLongKeys = 4;
 

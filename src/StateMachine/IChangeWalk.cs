@@ -14,6 +14,9 @@ namespace RaftCluster.StateMachine;
 /// </example>
 public interface IChangeWalk : IDisposable
 {
+    /// <summary>The rows of the walk's view; null for a walk without one.</summary>
+    IRowReader? Rows => null;
+
     /// <summary>Where the change begins that <see cref="NextChange"/> moves to: a later walk can go on from there.</summary>
     ChangePlace Place { get; }
 

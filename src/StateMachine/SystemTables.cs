@@ -24,6 +24,9 @@ public static class SystemTables
     /// <summary>Definitions of subscriptions, by name.</summary>
     public const string Subscriptions = "$subscriptions";
 
+    /// <summary>Who owns each subscription, and where it last began.</summary>
+    public const string SubscriptionInfo = "$subscription_info";
+
     /// <summary>The events that subscriptions have given up.</summary>
     public const string Dead = "$dead";
 

@@ -51,6 +51,34 @@ public sealed class SubscriptionCommandTests
         }
     }
 
+    [Fact]
+    public async Task Create_repeats_the_same_and_changes_only_when_asked()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        node.Services.Subscriptions.Pusher = new Node.Subscriptions.TestPusher();
+        string[] create =
+            ["create", "paid", "--prefix", "o/", "--from", "0", "--url", "https://a.example", "--header", "X-Key: a"];
+        await SayAsync(node, create);
+        var made = await DefinitionAsync();
+
+        await SayAsync(node, create);
+        await SayAsync(node, [.. create, "--hold", "5760m", "--on", "delete,update,insert"]);
+        var refused = PromptOf(node);
+        Assert.Equal(
+            ExitCodes.PreconditionFailed,
+            await refused.RunAsync("--timeout", "2m", "subscription", "create", "paid", "--retries", "1m"));
+        Assert.Contains("--or-change", refused.Error, StringComparison.Ordinal);
+        Assert.Equal(made, await DefinitionAsync());
+
+        await SayAsync(node, "create", "paid", "--hold", "5h", "--or-change");
+        Assert.Equal(made.Replace("96h", "5h", StringComparison.Ordinal), await DefinitionAsync());
+        await SayAsync(node, "create", "paid", "{}", "--or-change");
+        Assert.DoesNotContain("push", await DefinitionAsync(), StringComparison.Ordinal);
+
+        async Task<string> DefinitionAsync() =>
+            (await node.GetAsync("/v1/subscriptions/paid")).Json.GetProperty("definition").GetRawText();
+    }
+
     [Theory]
     [InlineData("replay jobs", "either --from or --dead")]
     [InlineData("replay jobs --from soon", "not 'soon'")]

@@ -29,6 +29,7 @@ public sealed class SubscriptionTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         _node = await TestNode.LeaderAsync();
+        Node.Subscriptions.TestWorker.DateChanges(_node);
         _client = new(new RaftClusterOptions { Endpoints = [_node.Self.Url], Patience = TimeSpan.FromMinutes(2) });
     }
 
@@ -118,6 +119,36 @@ public sealed class SubscriptionTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Row_whose_type_throws_anything_fails_alone()
+    {
+        await FillAsync(2);
+        List<Exception> causes = [];
+
+        var options = new TakeOptions { OnUnreadable = (_, cause) => causes.Add(cause) };
+        var job = await Jobs.Take<EvenJob>(options, Cancellation).FirstAsync(Cancellation);
+
+        Assert.Equal(2, job.Value.Number);
+        Assert.IsType<InvalidOperationException>(Assert.Single(causes));
+    }
+
+    [Fact]
+    public async Task Host_that_stops_hands_its_event_back_without_an_attempt()
+    {
+        await FillAsync(1);
+        var begun = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var services = new ServiceCollection().AddSingleton(_client).AddSingleton(begun);
+        services.AddSubscriptionWorker<Job, EndlessHandler>("jobs");
+        await using var provider = services.BuildServiceProvider();
+        var worker = provider.GetRequiredService<IHostedService>();
+        await worker.StartAsync(Cancellation);
+        await begun.Task.WaitAsync(Cancellation);
+
+        await worker.StopAsync(Cancellation);
+
+        Assert.Equal(1, (await Jobs.Take(cancellationToken: Cancellation).FirstAsync(Cancellation)).Attempt);
+    }
+
+    [Fact]
     public async Task Batch_is_done_when_the_loop_asks_for_the_next()
     {
         await FillAsync(5);
@@ -200,6 +231,20 @@ public sealed class SubscriptionTests : IAsyncLifetime
         async () => await Jobs.GetAsync(Cancellation) is { } status && isSo(status));
 
     public sealed record Job(int Number);
+
+    public sealed record EvenJob(int Number)
+    {
+        public int Number { get; } = Number % 2 == 0 ? Number : throw new InvalidOperationException("odd");
+    }
+
+    public sealed class EndlessHandler(TaskCompletionSource begun) : ISubscriptionHandler<Job>
+    {
+        public Task HandleAsync(TakenEvent<Job> taken, CancellationToken cancellationToken)
+        {
+            begun.SetResult();
+            return Task.Delay(Timeout.Infinite, cancellationToken);
+        }
+    }
 
     public sealed class Handler(ConcurrentBag<int> handled) : ISubscriptionHandler<Job>
     {

@@ -43,6 +43,9 @@ internal sealed class Claim : IAsyncDisposable
     /// <summary>Is cancelled when the cluster has ended the claim, or has not extended it in time.</summary>
     internal CancellationToken Lost { get; }
 
+    /// <summary>Is cancelled when the worker stops. An event that it leaves then has not failed.</summary>
+    internal CancellationToken Stopping { get; set; }
+
     private TimeProvider Time => _calls.Dispatcher.Time;
 
     /// <summary>The worker gets to see an event.</summary>
@@ -122,9 +125,10 @@ internal sealed class Claim : IAsyncDisposable
             await _keeping;
             lock (_lock)
             {
-                _again.AddRange(_open.Where(open => open.Value)
+                var hasFailed = _open.ToLookup(open => open.Value && !Stopping.IsCancellationRequested);
+                _again.AddRange(hasFailed[true]
                     .Select(open => new Retry(open.Key, After: null, "the worker left its loop at this event")));
-                _released.AddRange(_open.Where(open => !open.Value).Select(open => open.Key));
+                _released.AddRange(hasFailed[false].Select(open => open.Key));
                 _open.Clear();
             }
 

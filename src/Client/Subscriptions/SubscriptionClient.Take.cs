@@ -13,6 +13,7 @@ public sealed partial class SubscriptionClient
     /// <summary>
     /// Takes events, without an end. An event is done when the loop asks for the next one, unless its body has called
     /// <see cref="TakenEvent.Again"/>. An event whose body ends the loop, by an exception or <c>break</c>, comes again.
+    /// That counts as a failed attempt, unless the loop was cancelled.
     /// The client extends the claim while the body runs.
     /// </summary>
     /// <param name="options">The worker's name, and the size of its batches.</param>
@@ -93,8 +94,9 @@ public sealed partial class SubscriptionClient
             {
                 return new TakenEvent<T>(claim, taken, type);
             }
-            catch (Exception unread) when (unread is JsonException or ArgumentException or FormatException)
+            catch (Exception unread) when (unread is not OutOfMemoryException)
             {
+                // The constructors and converters of the caller's type may throw anything.
                 claim.Fail(taken.Id, after: null, $"the row is no {typeof(T).Name}: {unread.Message}");
                 options?.OnUnreadable?.Invoke(taken, unread);
                 return null;

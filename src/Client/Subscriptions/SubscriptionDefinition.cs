@@ -32,6 +32,11 @@ public sealed record SubscriptionDefinition
     /// <summary>The first revision of a new subscription: 0 for all rows first, null for the next change.</summary>
     public long? From { get; init; }
 
+    /// <summary>
+    /// The token that is to own it, which an administrator may state; null for its maker or its owner.
+    /// </summary>
+    public string? Owner { get; init; }
+
     /// <summary>How long the cluster holds history for it.</summary>
     public TimeSpan? Hold { get; init; }
 

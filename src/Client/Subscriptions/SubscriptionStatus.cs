@@ -30,6 +30,9 @@ public sealed record SubscriptionStatus(
     long Next,
     SubscriptionLag Lag)
 {
+    /// <summary>The name of the token that owns it; null for none.</summary>
+    public string? Owner { get; init; }
+
     /// <summary>Why it is paused or lost.</summary>
     public string? Reason { get; init; }
 
@@ -44,6 +47,9 @@ public sealed record SubscriptionStatus(
 
     /// <summary>How many dead letters it has.</summary>
     public long Dead { get; init; }
+
+    /// <summary>The length of their events, in bytes.</summary>
+    public long DeadBytes { get; init; }
 
     /// <summary>The history that the cluster holds for it; null for none.</summary>
     public HeldHistory? Held { get; init; }

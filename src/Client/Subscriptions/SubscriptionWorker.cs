@@ -57,7 +57,14 @@ internal sealed class SubscriptionWorker<T, THandler>(
             OnUnreadable = (taken, cause) =>
             {
                 SubscriptionLog.Failed(_log, cause, name, taken.Id, taken.Attempt);
-                options.Take.OnUnreadable?.Invoke(taken, cause);
+                try
+                {
+                    options.Take.OnUnreadable?.Invoke(taken, cause);
+                }
+                catch (Exception failed)
+                {
+                    SubscriptionLog.Failed(_log, failed, name, taken.Id, taken.Attempt);
+                }
             },
         };
         await foreach (var taken in _client.Subscriptions[name].Take(type, take, stoppingToken))
@@ -70,7 +77,8 @@ internal sealed class SubscriptionWorker<T, THandler>(
             }
             catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested)
             {
-                taken.Again(TimeSpan.Zero, "the worker stopped");
+                // Leaving a cancelled loop hands the event back, and no attempt counts.
+                return;
             }
             catch (Exception failed)
             {

@@ -60,6 +60,7 @@ internal sealed class Taker
             {
                 if (await _calls.SendAsync(call, Read, cancellationToken) is { } claim)
                 {
+                    claim.Stopping = cancellationToken;
                     return claim;
                 }
 

@@ -39,7 +39,7 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
                     break;
                 case IncrementEncoder.Progress:
                     var (part, name, record) = ((ProgressPart)Byte(), Key(), Bytes(UInt32()));
-                    target?.KeepProgress(name, part, ProgressRecord.Read(record));
+                    target?.KeepProgress(name, part, ProgressRecord.Read(record), isAtEnd: goesOn);
                     break;
                 case IncrementEncoder.FirstOutcome:
                     var first = new KeptOutcomeRecord(Int64(), Key(), default);

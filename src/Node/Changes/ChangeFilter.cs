@@ -8,6 +8,13 @@ internal sealed class ChangeFilter
 {
     private static readonly byte[] _tokens = Encoding.UTF8.GetBytes(SystemTables.Tokens);
 
+    /// <summary>Their keys begin with a subscription's name, and a piece of a dead letter may have 1 MiB.</summary>
+    private static readonly byte[][] _ofSubscriptions = NamesOf(SystemTables.Dead, SystemTables.SubscriptionInfo);
+
+    /// <summary>Their keys begin with the name of a table or a site, which a prefix matches only by accident.</summary>
+    private static readonly byte[][] _ofSites = NamesOf(
+        SystemTables.Versions, SystemTables.Sites, SystemTables.Conflicts, SystemTables.Lineages, SystemTables.Staged);
+
     private readonly byte _operations;
 
     /// <summary>Wants what meets all of it.</summary>
@@ -40,9 +47,8 @@ internal sealed class ChangeFilter
     public bool HidesTokens { get; init; }
 
     /// <summary>Whether rows of a table are wanted.</summary>
-    public bool WantsTable(ReadOnlySpan<byte> table) => Table is null
-        ? !(HidesTokens && table.SequenceEqual(_tokens))
-        : table.SequenceEqual(Table);
+    public bool WantsTable(ReadOnlySpan<byte> table) =>
+        Table is null ? table is not [(byte)'$', ..] || !IsHidden(table) : table.SequenceEqual(Table);
 
     /// <summary>Whether a change is wanted.</summary>
     public bool Wants(ChangeOperation operation, ReadOnlySpan<byte> table, ReadOnlySpan<byte> key) =>
@@ -50,6 +56,26 @@ internal sealed class ChangeFilter
 
     /// <summary>Whether a change of this kind is wanted, if its row is.</summary>
     public bool Wants(ChangeOperation operation) => (_operations & BitOf(operation)) != 0;
+
+    /// <summary>Whether a system table is left out of "every table".</summary>
+    private bool IsHidden(ReadOnlySpan<byte> table) => (HidesTokens && table.SequenceEqual(_tokens))
+        || IsAmong(table, _ofSubscriptions)
+        || (Prefix.Length > 0 && IsAmong(table, _ofSites));
+
+    private static bool IsAmong(ReadOnlySpan<byte> table, byte[][] names)
+    {
+        foreach (var name in names)
+        {
+            if (table.SequenceEqual(name))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    private static byte[][] NamesOf(params string[] tables) => Array.ConvertAll(tables, Encoding.UTF8.GetBytes);
 
     private static byte BitOf(ChangeOperation operation) => (byte)(1 << (int)operation);
 }

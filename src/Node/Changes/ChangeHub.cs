@@ -1,4 +1,5 @@
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 
@@ -45,7 +46,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     public ChangeHub(IConsensus consensus, IStateMachine store, FeedLimits limits, TimeProvider time, string mark = "")
     {
         (_consensus, Store, Limits, Time, Mark) = (consensus, store, limits, time, mark);
-        _maker = new RenderedEvent.Maker(mark);
+        _maker = new RenderedEvent.Maker(mark, Tables);
         Recent = new RecentEvents(limits.RecentBytes);
         Dropped = new DroppedHistory(this);
 
@@ -64,6 +65,9 @@ internal sealed partial class ChangeHub : IAsyncDisposable
 
     /// <summary>What stands behind a revision in a cursor.</summary>
     public string Mark { get; }
+
+    /// <summary>The node's definitions, by which rows are shown.</summary>
+    public Definitions Tables { get; } = new();
 
     /// <summary>The newest events.</summary>
     public RecentEvents Recent { get; }

@@ -45,11 +45,7 @@ internal sealed class ChangeJson : IDisposable
     public static long LongestOf(Row? before, Row? after) =>
         FrameLength + (AnswerShare.Escaped * (LengthOf(before) + LengthOf(after)));
 
-    /// <summary>Writes what a walk stands on, with the versions before and after.</summary>
-    public void WriteChange(IBufferWriter<byte> output, IChangeWalk walk) =>
-        WriteChange(output, walk, (walk.ReadBefore(), walk.ReadAfter()));
-
-    /// <summary>Writes what a walk stands on, with versions that were read from it.</summary>
+    /// <summary>Writes what a walk stands on, with the versions that <see cref="RowShaper"/> has read.</summary>
     public void WriteChange(IBufferWriter<byte> output, IChangeWalk walk, (Row? Before, Row? After) versions) =>
         WriteChange(output, NameOf(walk.Kind), walk.Table, walk.Key, versions, walk.ReadSite());
 

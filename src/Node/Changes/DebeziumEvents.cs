@@ -9,7 +9,8 @@ namespace RaftCluster.Node.Changes;
 /// </summary>
 /// <param name="filter">What the reader wants.</param>
 /// <param name="envelope">Writes the envelopes.</param>
-internal sealed class DebeziumEvents(ChangeFilter filter, DebeziumJson envelope) : IFeedEvents
+/// <param name="shaper">Reads the rows.</param>
+internal sealed class DebeziumEvents(ChangeFilter filter, DebeziumJson envelope, RowShaper shaper) : IFeedEvents
 {
     private const int KeptCapacity = 64 << 10;
 
@@ -46,7 +47,7 @@ internal sealed class DebeziumEvents(ChangeFilter filter, DebeziumJson envelope)
 
         _isCut = IsInside;
         WriteWaiting(isLast: false);
-        var (before, after) = (change.ReadBefore(), change.ReadAfter());
+        var (before, after) = shaper.Read(change);
         if (!_output.TakeRoom(ChangeJson.LongestOf(before, after)))
         {
             return false;

@@ -45,18 +45,40 @@ internal sealed class DebeziumJson(string cluster)
         output.Write("}"u8);
     }
 
-    /// <summary>A sink finds a row by its columns. A table's row has its key among them; one of kv gets it.</summary>
+    /// <summary>
+    /// A sink finds a row by its columns, so each row gets its key as one. Where a member of the row has that name
+    /// already, the key's name gets two underscores in front.
+    /// </summary>
     private static void WriteRow(IBufferWriter<byte> output, in EventParts change, ReadOnlySpan<byte> row)
     {
-        if (row is not [(byte)'{', ..] || !change.Table.SequenceEqual("\"kv\""u8))
+        if (row is not [(byte)'{', ..])
         {
             output.Write(row.IsEmpty ? "null"u8 : row);
             return;
         }
 
-        WriteMember(output, "{\"key\":"u8, change.Key);
-        WriteMember(output, ",\"key64\":"u8, change.Key64);
-        WriteMember(output, ","u8, row[1..]);
+        var isTaken = !change.Table.SequenceEqual("\"kv\""u8) && HasKeyMember(row);
+        WriteMember(output, isTaken ? "{\"__key\":"u8 : "{\"key\":"u8, change.Key);
+        WriteMember(output, isTaken ? ",\"__key64\":"u8 : ",\"key64\":"u8, change.Key64);
+        var rest = row[1..].TrimStart(" \t"u8);
+        WriteMember(output, rest[0] == '}' ? default : ","u8, rest);
+    }
+
+    private static bool HasKeyMember(ReadOnlySpan<byte> row)
+    {
+        var reader = new Utf8JsonReader(row, new JsonReaderOptions { MaxDepth = 256 });
+        reader.Read();
+        while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
+        {
+            if (reader.ValueTextEquals("key"u8) || reader.ValueTextEquals("key64"u8))
+            {
+                return true;
+            }
+
+            reader.Skip();
+        }
+
+        return false;
     }
 
     private static void WriteMember(IBufferWriter<byte> output, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value)

@@ -26,9 +26,10 @@ internal sealed class Feed : IDisposable
 
     private Feed(ChangeHub hub, ChangeFilter filter, long next, bool withRows, DebeziumJson? envelope)
     {
-        var enveloped = envelope is null ? null : new DebeziumEvents(filter, envelope);
-        (_hub, _rows) = (hub, withRows ? new SnapshotRows(filter, enveloped) : null);
-        _events = enveloped ?? (IFeedEvents)new FeedEvents(filter);
+        var shaper = new RowShaper(hub.Tables);
+        var enveloped = envelope is null ? null : new DebeziumEvents(filter, envelope, shaper);
+        (_hub, _rows) = (hub, withRows ? new SnapshotRows(filter, shaper, enveloped) : null);
+        _events = enveloped ?? (IFeedEvents)new FeedEvents(filter, shaper);
         _cursor = new ChangeCursor(hub, filter, next, takesEvents: _events is IEventReceiver);
         hub.Add(this);
     }

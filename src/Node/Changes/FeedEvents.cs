@@ -8,7 +8,8 @@ namespace RaftCluster.Node.Changes;
 /// million rows is sent as it is read.
 /// </summary>
 /// <param name="filter">What the reader wants.</param>
-internal sealed class FeedEvents(ChangeFilter filter) : IEventReceiver, IFeedEvents
+/// <param name="shaper">Reads the rows.</param>
+internal sealed class FeedEvents(ChangeFilter filter, RowShaper shaper) : IEventReceiver, IFeedEvents
 {
     /// <summary>How much is written before it is sent, and under one view.</summary>
     public const long SliceBytes = 128 << 10;
@@ -36,7 +37,7 @@ internal sealed class FeedEvents(ChangeFilter filter) : IEventReceiver, IFeedEve
     /// <inheritdoc/>
     public bool Take(IChangeWalk change)
     {
-        var (before, after) = (change.ReadBefore(), change.ReadAfter());
+        var (before, after) = shaper.Read(change);
         if (!_output.TakeRoom(ChangeJson.LongestOf(before, after)))
         {
             return false;

@@ -1,4 +1,5 @@
 using System.Buffers;
+using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Changes;
@@ -90,7 +91,8 @@ internal sealed class RenderedEvent
 
     /// <summary>Makes events, one after the other. For one thread.</summary>
     /// <param name="mark">What stands behind a revision in a cursor.</param>
-    internal sealed class Maker(string mark = "") : IDisposable
+    /// <param name="tables">The node's definitions.</param>
+    internal sealed class Maker(string mark = "", Definitions? tables = null) : IDisposable
     {
         /// <summary>The largest event that is kept for all readers.</summary>
         private const int Largest = 4 << 20;
@@ -101,6 +103,7 @@ internal sealed class RenderedEvent
         private const int KeptCapacity = 1 << 20;
 
         private readonly ChangeJson _json = new();
+        private readonly RowShaper _shaper = new(tables ?? new Definitions());
         private readonly List<Piece> _pieces = [];
         private ArrayBufferWriter<byte> _framed = new(4096);
         private ArrayBufferWriter<byte> _names = new(256);
@@ -143,7 +146,7 @@ internal sealed class RenderedEvent
         private void Add(IChangeWalk walk)
         {
             var (start, name) = (_framed.WrittenCount, _names.WrittenCount);
-            _json.WriteChange(_framed, walk);
+            _json.WriteChange(_framed, walk, _shaper.Read(walk));
             _names.Write(walk.Table);
             _names.Write(walk.Key);
             _pieces.Add(new Piece(

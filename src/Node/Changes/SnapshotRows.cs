@@ -9,8 +9,10 @@ namespace RaftCluster.Node.Changes;
 /// own. The rows come in events of some rows each, which no reader can go on from.
 /// </summary>
 /// <param name="filter">What the reader wants; what was done to a row is of no account.</param>
+/// <param name="shaper">Shows the rows.</param>
 /// <param name="enveloped">Writes each row as an event of its own instead; its owner begins its slices.</param>
-internal sealed class SnapshotRows(ChangeFilter filter, DebeziumEvents? enveloped = null) : IDisposable
+internal sealed class SnapshotRows(ChangeFilter filter, RowShaper shaper, DebeziumEvents? enveloped = null)
+    : IDisposable
 {
     private const int MostRowsInEvent = 256;
     private const long MostBytesInEvent = 32 << 10;
@@ -54,8 +56,9 @@ internal sealed class SnapshotRows(ChangeFilter filter, DebeziumEvents? envelope
         for (; _table < _tables.Count; _table++, _rest = KeyRange.Prefix(filter.Prefix))
         {
             var name = Encoding.UTF8.GetBytes(_tables[_table]);
-            foreach (var row in view.Range(_tables[_table], _rest, Revision))
+            foreach (var stored in view.Range(_tables[_table], _rest, Revision))
             {
+                var row = shaper.Shape(view, name, Revision, stored)!;
                 if (!output.TakeRoom(ChangeJson.LongestOf(before: null, row)))
                 {
                     _rest = _rest with { Start = row.Key.ToArray() };

@@ -79,17 +79,22 @@ internal sealed partial class NodeHost
         };
         var feeds = new ChangeHub(consensus, store, FeedLimits.Of(options), time, history.CursorMark);
         feeds.Dropped.IsDiskLow = () => space?.Look().IsLow == true;
-        var definitions = new Definitions();
+        var definitions = feeds.Tables;
         var subscriptions = new SubscriptionKeeper(new SubscriptionServices(
             consensus,
             feeds,
             definitions,
+            budgets,
             history.ClusterId,
             time,
             logging.CreateLogger("RaftCluster.Node.Subscriptions"),
-            () => HeldHistory.IsDiskLow(consensus, space?.Look())))
+            () => HeldHistory.IsDiskLow(consensus, space?.Look()))
         {
-            Pusher = new WebhookPusher(options, time),
+            // A limit of revisions can drop history of any age.
+            KeptHistory = options.KeepRevisions is null ? options.KeepHistory : TimeSpan.Zero,
+        })
+        {
+            Pusher = new WebhookPusher(options, budgets, time),
         };
         var reads = new LongReads();
         var api = new Http.HttpServices

@@ -47,6 +47,12 @@ internal static class DeadLetters
             .Select(static row => JsonSerializer.Deserialize(row.Value.Span, SubscriptionJson.Default.DeadLetter)!);
     }
 
+    /// <summary>The letter of an event; null when it has none.</summary>
+    public static DeadLetter? Find(IRowReader rows, string name, EventPlace place) =>
+        rows.Get(SystemTables.Dead, LetterKey(name, place), rows.Position.Revision) is { } row
+            ? JsonSerializer.Deserialize(row.Value.Span, SubscriptionJson.Default.DeadLetter)
+            : null;
+
     /// <summary>Copies a letter's change.</summary>
     public static void ReadChange(IRowReader rows, string name, EventPlace place, IBufferWriter<byte> output)
     {

@@ -34,6 +34,9 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
     private readonly Func<IRowReader> _openView;
     private IRowReader? _view;
 
+    // The last slice ended before a change that the filter can't judge. The subscription pauses until it is changed.
+    private bool _isBlocked;
+
     // The next row's place while the rows are read, and the tables and keys that are left.
     private EventPlace? _row;
     private Queue<string>? _tables;
@@ -67,6 +70,8 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
 
     bool IChangeReceiver.IsFull => _sink.IsFull;
 
+    bool IChangeReceiver.LacksRoom => _isBlocked;
+
     /// <summary>Reads a slice.</summary>
     /// <param name="awaited">A revision that must be read now, even if the hub has not come to it yet.</param>
     /// <param name="cancellation">Cancelled when the subscription ends on this node.</param>
@@ -75,6 +80,7 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
     {
         try
         {
+            _isBlocked = false;
             _row = _sink.Wanted.Revision > _row?.Revision ? null : _row;
             return _row is null ? await ReadChangesAsync(awaited, cancellation) : ReadRows(_openView());
         }
@@ -91,7 +97,19 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
     bool IChangeReceiver.Take(IChangeWalk change)
     {
         var place = new EventPlace(change.Revision, _cursor.Position);
-        if (place >= _sink.Wanted && _selector.Select(change, _openView) is { } facts)
+        if (place < _sink.Wanted)
+        {
+            return !_sink.IsFull;
+        }
+
+        var judgedAt = change.Kind == ChangeOperation.Delete ? change.Revision - 1 : change.Revision;
+        _isBlocked = !_selector.CanJudge(_openView, judgedAt);
+        if (_isBlocked)
+        {
+            return false;
+        }
+
+        if (_selector.Select(change, _openView) is { } facts)
         {
             _sink.Add(place, facts);
         }
@@ -118,13 +136,13 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
             return true;
         }
 
-        return step == FeedStep.More;
+        return step == FeedStep.More && !_isBlocked;
     }
 
     private bool ReadRows(IRowReader view)
     {
         var revision = _row!.Value.Revision;
-        if (revision < view.OldestRevision)
+        if (revision == 0 || revision < view.OldestRevision || !_selector.CanJudge(_openView, revision))
         {
             return false;
         }

@@ -2,7 +2,9 @@ using System.Buffers;
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Changes;
+using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Subscriptions;
 
@@ -15,17 +17,36 @@ namespace RaftCluster.Node.Subscriptions;
 /// <param name="name">The subscription.</param>
 /// <param name="ids">Makes their ids.</param>
 /// <param name="rows">The view to read in.</param>
-/// <param name="share">Counts the memory of all that it makes.</param>
-internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, EventShare share) : IDisposable
+/// <param name="tables">The node's definitions.</param>
+/// <param name="memory">Grows by the memory of all that it makes.</param>
+internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, Definitions tables, Reservation memory)
+    : IDisposable
 {
+    /// <summary>Events up to this length in all need no reservation: their request takes about as much.</summary>
+    private const int Tiny = 8 << 10;
+
+    /// <summary>An event is in memory by itself, and again in the body of a push or in an entry.</summary>
+    private const int Copies = 2;
+
+    /// <summary>JSON takes so many bytes for a control character.</summary>
+    private const int MaximumGrowth = 6;
+
     /// <summary>A longer change is measured first: a buffer that grows would take several times its length.</summary>
     private const int Short = 64 << 10;
 
     private readonly ChangeJson _json = new();
     private readonly ArrayBufferWriter<byte> _short = new();
+    private readonly RowShaper _shaper = new(tables);
+
+    /// <summary>The length of all that it has made.</summary>
+    public long Bytes { get; private set; }
+
+    /// <summary>The reservation that the last event needed and did not get; 0 when it got it.</summary>
+    public long Denied { get; private set; }
 
     /// <summary>Whether a view has a revision, and the rows as they were before it.</summary>
-    public static bool Has(IRowReader rows, long revision) => Math.Max(1, revision - 1) >= rows.OldestRevision;
+    public static bool Has(IRowReader rows, long revision) =>
+        revision > 0 && Math.Max(1, revision - 1) >= rows.OldestRevision;
 
     /// <summary>A change as the feed shows it.</summary>
     public byte[]? ChangeOf(PendingEvent pending) => Compose("{", pending);
@@ -74,8 +95,7 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
         var (facts, revision) = (pending.Facts!, pending.Place.Revision);
         if (pending.IsLetter)
         {
-            var letter = DeadLetters.Read(rows, name, pending.Place).FirstOrDefault();
-            return letter?.Place() == pending.Place ? Compose(head, letter) : null;
+            return DeadLetters.Find(rows, name, pending.Place) is { } letter ? Compose(head, letter) : null;
         }
 
         if (!Has(rows, revision))
@@ -86,6 +106,8 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
         var before = facts.Op is "update" or "delete" ? rows.Get(facts.Table, facts.Key, revision - 1) : null;
         var after = facts.Op is "delete" ? null : rows.Get(facts.Table, facts.Key, revision);
         var (op, table) = (Encoding.UTF8.GetBytes(facts.Op), Encoding.UTF8.GetBytes(facts.Table));
+        before = _shaper.Shape(rows, table, revision, before);
+        after = _shaper.Shape(rows, table, revision, after);
         return Compose(
             head,
             facts.Key.Length + (before?.Value.Length ?? 0) + (after?.Value.Length ?? 0),
@@ -100,7 +122,7 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
     /// <param name="write">Writes the change.</param>
     private byte[]? Compose(string head, int stored, Action<IBufferWriter<byte>> write)
     {
-        if (!share.TryReserve(stored))
+        if (!TryReserve(stored))
         {
             return null;
         }
@@ -121,7 +143,8 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
             write(new PieceWriter(json, start));
         }
 
-        share.Keep(json.Length);
+        Bytes += json.Length;
+        memory.Resize(CostOf(Bytes));
         if (json.Length == start)
         {
             return null;
@@ -130,6 +153,21 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
         _ = Encoding.ASCII.GetBytes(head, json);
         return json;
     }
+
+    /// <summary>Reserves for the longest event that rows of a length can become.</summary>
+    private bool TryReserve(long stored)
+    {
+        // The first event must get through on any node. Further ones only make the batch longer.
+        var cost = CostOf(Bytes + (MaximumGrowth * stored));
+        var admission = Bytes == 0 ? Admission.OrAlone : Admission.Strict;
+        Denied = Bytes + stored <= Tiny || memory.TryResize(cost, admission) ? 0 : cost;
+        return Denied == 0;
+    }
+
+    /// <summary>
+    /// No reservation counts as more than the pool, so that the longest event does not overdraw others.
+    /// </summary>
+    private long CostOf(long bytes) => bytes <= Tiny ? 0 : Math.Min(Copies * bytes, memory.Pool.Maximum);
 
     /// <summary>Copies each piece to its place in an array. Without an array it only counts.</summary>
     private sealed class PieceWriter(byte[]? target, int start) : IBufferWriter<byte>

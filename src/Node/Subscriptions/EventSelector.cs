@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.IO.Hashing;
 using System.Text;
 using System.Text.Json;
@@ -24,8 +25,27 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
     private (long At, long Revision) _bound = (-1, -1);
     private RowFilter? _filter;
     private RowShape? _shape;
+    private bool _fits = true;
 
     private bool ReadsRows => !definition.Where.IsEmpty || _changed.Length > 0 || _by is not null;
+
+    /// <summary>
+    /// Whether the rows of a revision can be judged. They can't when the table had lost a column that the subscription
+    /// names, and lacks it still: a filter would then drop every event.
+    /// </summary>
+    public bool CanJudge(Func<IRowReader> view, long revision)
+    {
+        if (!ReadsRows)
+        {
+            return true;
+        }
+
+        var rows = view();
+        Bind(rows, revision);
+        return _fits
+            || tables.Find(rows, definition.Table!, rows.Position.Revision) is not { } now
+            || definition.CheckColumns(now.Definition) is null;
+    }
 
     /// <summary>The event of the change that a walk stands on; null when it is none.</summary>
     /// <param name="change">The walk.</param>
@@ -96,13 +116,33 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
             }
 
             var order = _by is null ? "null"u8 : RowFilter.Member(shown, _by).Span;
-            return order.SequenceEqual("null"u8) ? laneOfKey : XxHash3.HashToUInt64(order);
+            return order.SequenceEqual("null"u8) ? laneOfKey : LaneOfValue(order);
         }
         catch (Exception unreadable) when (unreadable is JsonException or InvalidOperationException)
         {
             // A row that no filter can read is delivered rather than dropped.
             return laneOfKey;
         }
+    }
+
+    /// <summary>Equal values share a lane, however their JSON is written: 7 and 7.0, or an escaped letter.</summary>
+    private static ulong LaneOfValue(ReadOnlySpan<byte> json)
+    {
+        string? plain = null;
+        if (json[0] == '"')
+        {
+            plain = json.Contains((byte)'\\') ? $"\"{Changes.EventParts.TextOf(json)}\"" : null;
+        }
+        else if (decimal.TryParse(json, NumberStyles.Float, CultureInfo.InvariantCulture, out var exact))
+        {
+            plain = exact.ToString("0.############################", CultureInfo.InvariantCulture);
+        }
+        else if (double.TryParse(json, NumberStyles.Float, CultureInfo.InvariantCulture, out var huge))
+        {
+            plain = huge.ToString("R", CultureInfo.InvariantCulture);
+        }
+
+        return XxHash3.HashToUInt64(plain is null ? json : Encoding.UTF8.GetBytes(plain));
     }
 
     private bool Differ(ReadOnlyMemory<byte> before, ReadOnlyMemory<byte> after) => _changed.Any(
@@ -124,9 +164,10 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
             var table = tables.Find(rows, definition.Table!, at);
             var (columns, wheres) = (table?.Definition ?? TableDefinition.Free, definition.Where.Select(Where.Parse));
             _shape = new RowShape(columns);
+            _fits = definition.CheckColumns(columns) is null;
             if (RowFilter.Bind(wheres!, columns, out _filter) is not null)
             {
-                // A column was removed or has another type now: each row's own value decides.
+                // The column came later, or had another type then: each row's own value decides.
                 _ = RowFilter.Bind(wheres!, TableDefinition.Free, out _filter);
             }
         }

@@ -12,65 +12,96 @@ internal sealed class EventWindow
     public const int MostEvents = 10_000;
 
     /// <summary>The most memory that they take.</summary>
-    public const int MostBytes = 4 << 20;
+    public const int MostBytes = 8 << 20;
+
+    /// <summary>About how much memory an event takes with its lane, besides its key.</summary>
+    public const int EventBytes = 512;
+
+    /// <summary>
+    /// How many events a parked lane that does not fail has in the window: enough for the longest batch.
+    /// </summary>
+    public const int LaneEvents = 1000;
+
+    private const int ParkedLaneBytes = 64;
 
     /// <summary>With so many ready events, nobody needs more to be read.</summary>
     private const int EnoughReady = 2000;
 
     private readonly SortedDictionary<EventPlace, PendingEvent> _changes = [];
     private readonly SortedDictionary<EventPlace, PendingEvent> _letters = [];
+    private readonly WindowBudget? _budget;
+    private readonly ulong _laneRule;
 
     // The saved events that a new leader has yet to find in the change log.
     private readonly Queue<PendingEvent> _sought = new();
 
-    // Every event before this place was read. Every event that was ever handed out is before the second.
+    // Every event before this place was read or parked. Every event that was ever handed out is before the second.
     private EventPlace _read;
     private EventPlace _touched;
+    private long _eventBytes;
 
     /// <summary>Goes on from saved progress.</summary>
-    public EventWindow(SubscriptionProgress saved)
+    /// <param name="saved">The progress.</param>
+    /// <param name="laneRule">The definition's <see cref="SubscriptionDefinition.LaneRule"/>.</param>
+    /// <param name="budget">Its part of the node's memory; null for no limit but its own.</param>
+    public EventWindow(SubscriptionProgress saved, ulong laneRule, WindowBudget? budget)
     {
+        _budget = budget;
+        _laneRule = laneRule;
         _read = _touched = saved.Reached;
+        foreach (var (lane, from) in saved.Parked)
+        {
+            Parked.Park(lane, from);
+        }
+
+        if (saved.LaneRule != laneRule && !saved.Parked.IsEmpty)
+        {
+            CutAt(saved.Parked.Min(static lane => lane.From));
+        }
+
         foreach (var open in saved.Open)
         {
-            var pending = new PendingEvent(open.Place, open.IsLetter)
-            {
-                Attempts = open.Attempts,
-                Due = open.Due,
-                Claim = open.Claim,
-                Returned = open.Returned,
-            };
-            (open.IsLetter ? _letters : _changes).Add(open.Place, pending);
-            if (!open.IsLetter)
-            {
-                _sought.Enqueue(pending);
-            }
+            Load(open);
         }
     }
 
     public Lanes Lanes { get; } = new();
 
+    public ParkedLanes Parked { get; } = new();
+
+    /// <summary>The events of the change log, oldest first.</summary>
+    public IEnumerable<PendingEvent> Changes => _changes.Values;
+
     public IEnumerable<PendingEvent> Events => _changes.Values.Concat(_letters.Values);
 
     public IReadOnlyCollection<PendingEvent> Letters => _letters.Values;
 
-    /// <summary>How much memory the events take.</summary>
-    public long Bytes { get; private set; }
+    /// <summary>Whether somebody takes its events. Then it gets more of the node's memory.</summary>
+    public bool HasConsumers { get; set; }
+
+    /// <summary>How much memory it takes.</summary>
+    public long Bytes => _eventBytes + ((long)ParkedLaneBytes * Parked.Count);
 
     /// <summary>Whether the lanes are complete. Before that, a saved claim may hold a key that looks free.</summary>
     public bool IsLoaded => _sought.Count == 0;
 
-    public bool IsFull =>
-        IsLoaded && (_changes.Count >= MostEvents || Bytes >= MostBytes || Lanes.Ready >= EnoughReady);
+    public bool IsFull => IsLoaded && (IsAtLimit || Lanes.Ready >= EnoughReady);
+
+    /// <summary>Whether <see cref="BeginRefill"/> has a lane to look at.</summary>
+    public bool MayNeedRefill => IsLoaded && Parked is { HasCandidates: true, IsRefilling: false };
 
     /// <summary>The first place that is of interest in the change log.</summary>
     public EventPlace Wanted => _sought.TryPeek(out var first) ? first.Place : _read;
 
-    /// <summary>The oldest unfinished change; null for none.</summary>
+    /// <summary>The oldest change that it holds; null for none.</summary>
     public PendingEvent? Oldest => _changes.Count > 0 ? _changes.First().Value : null;
 
     /// <summary>The oldest revision that is still needed.</summary>
-    public long Next => (Oldest?.Place ?? _read).Revision;
+    public long Next => Parked.All.Aggregate(
+        (Oldest?.Place ?? _read).Revision, static (oldest, lane) => Math.Min(oldest, lane.From.Revision));
+
+    private bool IsAtLimit =>
+        _changes.Count >= MostEvents || Bytes >= MostBytes || _budget?.MayGrow(Bytes, HasConsumers) == false;
 
     public PendingEvent? Find(EventPlace place) =>
         _changes.GetValueOrDefault(place) ?? _letters.GetValueOrDefault(place);
@@ -78,25 +109,22 @@ internal sealed class EventWindow
     /// <summary>Whether an event at this place can have been handed out.</summary>
     public bool HasPassed(EventPlace place) => place < _read;
 
-    /// <summary>Takes the next event of the change log, unless it is finished already.</summary>
+    /// <summary>Takes the next event of the change log, unless it is finished already or its lane is parked.</summary>
     public void Add(EventPlace place, EventFacts facts)
     {
         ReadUpTo(place);
-        PendingEvent? pending = null;
-        if (_sought.TryPeek(out var sought) && sought.Place == place)
+        if (_sought.TryPeek(out var sought) && sought.Place == place && _budget?.MayLoad(Bytes) == false)
         {
-            pending = _sought.Dequeue();
-        }
-        else if (place >= _read && !_letters.ContainsKey(place))
-        {
-            _changes.Add(place, pending = new PendingEvent(place, isLetter: false));
+            CutAt(place);
         }
 
-        if (pending is { IsFinished: false })
+        if (_sought.TryPeek(out sought) && sought.Place == place)
         {
-            pending.Facts = facts;
-            Bytes += facts.Weight;
-            Lanes.Add(pending);
+            Complete(_sought.Dequeue(), facts);
+        }
+        else if (place >= _read && !Parked.Contains(facts.Lane))
+        {
+            AddChange(place, facts);
         }
 
         _read = EventPlace.Max(_read, place.Next);
@@ -113,18 +141,86 @@ internal sealed class EventWindow
         _read = EventPlace.Max(_read, place);
     }
 
+    /// <summary>Makes room when it is at its limit, by parking the lanes that wait for their first event.</summary>
+    public void ParkBlockedLanes()
+    {
+        if (!IsLoaded || !IsAtLimit)
+        {
+            return;
+        }
+
+        foreach (var (lane, hasFailed) in Lanes.Backlogs(2 * LaneEvents))
+        {
+            if (Parked.Count >= MostEvents && !Parked.Contains(lane))
+            {
+                continue;
+            }
+
+            if (Lanes.Trim(lane, keep: hasFailed ? 1 : LaneEvents) is [var first, ..] removed)
+            {
+                Parked.Park(lane, first.Place);
+                removed.ForEach(Forget);
+            }
+        }
+    }
+
+    /// <summary>Begins to refill the parked lanes that have run empty.</summary>
+    /// <returns>Where to read from; null when there is none.</returns>
+    public EventPlace? BeginRefill() => IsLoaded ? Parked.BeginRefill(lane => Lanes.ChangesOf(lane) == 0) : null;
+
+    /// <summary>Takes an event that was read again for the parked lanes.</summary>
+    public void Refill(EventPlace place, EventFacts facts)
+    {
+        RefilledUpTo(place);
+        if (Parked.Takes(facts.Lane, place))
+        {
+            if (Lanes.ChangesOf(facts.Lane) < LaneEvents)
+            {
+                AddChange(place, facts);
+            }
+            else
+            {
+                Parked.Park(facts.Lane, place);
+            }
+        }
+
+        RefilledUpTo(place.Next);
+    }
+
+    /// <summary>The parked lanes that are refilled have no more events before a place.</summary>
+    public void RefilledUpTo(EventPlace place)
+    {
+        Parked.Advance(place, _read);
+        _budget?.Resize(Bytes);
+    }
+
+    /// <summary>Whether so many more dead letters have room.</summary>
+    public bool HasRoomForLetters(int count) => _budget?.MayAdd((long)count * EventBytes) != false;
+
     /// <summary>Takes a dead letter, unless its event is under way.</summary>
     public void AddLetter(EventPlace place, EventFacts facts)
     {
         if (Find(place) is null)
         {
-            _letters.Add(place, new PendingEvent(place, isLetter: true));
+            Insert(new PendingEvent(place, isLetter: true));
         }
 
         if (_letters.GetValueOrDefault(place) is { Facts: null } letter)
         {
-            letter.Facts = facts;
-            Lanes.Add(letter);
+            Complete(letter, facts);
+        }
+    }
+
+    /// <summary>
+    /// A change has a dead letter now. It keeps its place in its lane, and needs no history any more.
+    /// </summary>
+    public void KeepAsLetter(PendingEvent pending)
+    {
+        if (_changes.Remove(pending.Place))
+        {
+            Lanes.MakeLetter(pending);
+            _letters.Add(pending.Place, pending);
+            Parked.OnLeft(pending.Facts!.Lane);
         }
     }
 
@@ -132,8 +228,12 @@ internal sealed class EventWindow
     public void Claim(PendingEvent pending, long claim)
     {
         Lanes.Set(pending, claim, due: 0);
-        _touched = pending.IsLetter ? _touched : EventPlace.Max(_touched, pending.Place.Next);
+        Touch(pending);
     }
+
+    /// <summary>Has an event saved from now on, since reading it anew would lose what became of it.</summary>
+    public void Touch(PendingEvent pending) =>
+        _touched = pending.IsLetter ? _touched : EventPlace.Max(_touched, pending.Place.Next);
 
     /// <summary>Forgets an event, so that its key goes on.</summary>
     public void Finish(PendingEvent pending)
@@ -144,8 +244,12 @@ internal sealed class EventWindow
         }
 
         Lanes.Set(pending, claim: 0, due: 0, isFinished: true);
-        _ = (pending.IsLetter ? _letters : _changes).Remove(pending.Place);
-        Bytes -= pending.IsLetter ? 0 : pending.Facts?.Weight ?? 0;
+        Forget(pending);
+        if (pending.Facts is { } facts)
+        {
+            Parked.OnLeft(facts.Lane);
+        }
+
         while (_sought.TryPeek(out var sought) && sought.IsFinished)
         {
             _ = _sought.Dequeue();
@@ -156,17 +260,106 @@ internal sealed class EventWindow
     /// What is to be saved. Events behind the last one that was handed out are left to be read again.
     /// </summary>
     /// <param name="cluster">The cluster's id.</param>
-    /// <param name="ending">Events that the same transaction finishes.</param>
-    public SubscriptionProgress ToProgress(ulong cluster, IReadOnlySet<PendingEvent> ending)
+    /// <param name="ending">Events that the same transaction writes as dead letters.</param>
+    /// <param name="keepsEnding">Whether those stay open, as by <see cref="KeepAsLetter"/>.</param>
+    public SubscriptionProgress ToProgress(ulong cluster, IReadOnlySet<PendingEvent> ending, bool keepsEnding)
     {
         var open = _changes.Values.TakeWhile(one => one.Place < _touched).ToList();
         var reached = _changes.Values.Skip(open.Count).FirstOrDefault()?.Place ?? _read;
 #if CHAOS
         open.RemoveAll(one => one.Claim < 0 && StateMachine.Mutant.Is(StateMachine.Mutant.ProgressBeforeAnswer));
 #endif
+        var others = open.Concat(_letters.Values).Where(one => !ending.Contains(one)).Select(one => one.ToOpen());
+        var kept = ending.Where(one => keepsEnding && !one.IsFinished)
+            .Select(static one => one.ToOpen() with { IsLetter = true });
         return new SubscriptionProgress(cluster, reached)
         {
-            Open = [.. open.Concat(_letters.Values).Where(one => !ending.Contains(one)).Select(one => one.ToOpen())],
+            Open = [.. others, .. kept],
+            Parked = [.. Parked.All.Where(lane => lane.From < reached)],
+            LaneRule = _laneRule,
         };
+    }
+
+    /// <summary>Takes a saved event. A replayed letter without room stays a dead letter.</summary>
+    private void Load(OpenEvent open)
+    {
+        var isCut = !open.IsLetter && open.Place >= _read;
+        var hasRoom = _budget?.MayLoad(Bytes) != false;
+        if (!open.IsLetter && !isCut && !hasRoom)
+        {
+            _read = _touched = open.Place;
+            Parked.CutAt(open.Place);
+        }
+
+        if (isCut || !hasRoom)
+        {
+            return;
+        }
+
+        var pending = new PendingEvent(open.Place, open.IsLetter)
+        {
+            Attempts = open.Attempts,
+            Due = open.Due,
+            Claim = open.Claim,
+            Returned = open.Returned,
+        };
+        Insert(pending);
+        if (!open.IsLetter)
+        {
+            _sought.Enqueue(pending);
+        }
+    }
+
+    /// <summary>
+    /// Forgets the saved progress from a place on, which is before all sought events. Those events come again, also
+    /// the finished ones.
+    /// </summary>
+    private void CutAt(EventPlace place)
+    {
+        while (_sought.TryDequeue(out var sought))
+        {
+            Finish(sought);
+        }
+
+        Parked.CutAt(place);
+        _read = _touched = place;
+    }
+
+    private void AddChange(EventPlace place, EventFacts facts)
+    {
+        if (Find(place) is null)
+        {
+            var pending = new PendingEvent(place, isLetter: false);
+            Insert(pending);
+            Complete(pending, facts);
+        }
+    }
+
+    private void Insert(PendingEvent pending)
+    {
+        (pending.IsLetter ? _letters : _changes).Add(pending.Place, pending);
+        Count(EventBytes);
+    }
+
+    private void Complete(PendingEvent pending, EventFacts facts)
+    {
+        if (!pending.IsFinished)
+        {
+            pending.Facts = facts;
+            Count(facts.Key.Length);
+            Lanes.Add(pending);
+        }
+    }
+
+    private void Forget(PendingEvent pending)
+    {
+        _ = (pending.IsLetter ? _letters : _changes).Remove(pending.Place);
+        Count(-(EventBytes + (pending.Facts?.Key.Length ?? 0)));
+    }
+
+    private void Count(int bytes)
+    {
+        _eventBytes += bytes;
+        _budget?.Resize(Bytes);
     }
 }

@@ -1,3 +1,5 @@
+using RaftCluster.Node.Budgets;
+
 namespace RaftCluster.Node.Subscriptions;
 
 /// <summary>Sends events to the addresses that subscriptions name.</summary>
@@ -21,19 +23,25 @@ internal interface IDeliveries
 
     PushSecrets Secrets { get; }
 
-    /// <summary>Waits for the events of one request. After a failure an event comes alone.</summary>
-    /// <exception cref="OperationCanceledException">The caller gave up, or the pushing is over.</exception>
-    ValueTask<Delivery> NextAsync(CancellationToken cancellation);
+    /// <summary>Waits until <see cref="TryNext"/> may have events.</summary>
+    /// <returns>False when the wait was cancelled, or the pushing is over.</returns>
+    ValueTask<bool> WaitForNextAsync(CancellationToken cancellation);
+
+    /// <summary>Takes the events of one request; null for none. After a failure an event comes alone.</summary>
+    Delivery? TryNext();
 
     /// <summary>Tells what became of a request. Until then no later event of its keys is handed out.</summary>
     void Report(Delivery delivery, DeliveryOutcome outcome);
 }
 
 /// <summary>Events that one worker or one request has. They count as memory until it is disposed.</summary>
-internal sealed record Delivery(long Claim, IReadOnlyList<DeliveredEvent> Events, EventShare Share) : IDisposable
+internal sealed record Delivery(long Claim, IReadOnlyList<DeliveredEvent> Events, Reservation Memory) : IDisposable
 {
+    /// <summary>The length of its events.</summary>
+    public long Bytes => Events.Sum(static one => (long)one.Json.Length);
+
     /// <inheritdoc/>
-    public void Dispose() => Share.Dispose();
+    public void Dispose() => Memory.Dispose();
 }
 
 /// <summary>An event on its way.</summary>
@@ -66,7 +74,17 @@ internal abstract record DeliveryOutcome
     public sealed record Delivered : DeliveryOutcome;
 
     /// <summary>The attempt failed. Without <paramref name="RetryAfter"/> the schedule times the next.</summary>
-    public sealed record Failed(string Why, TimeSpan? RetryAfter = null) : DeliveryOutcome;
+    public sealed record Failed(string Why, TimeSpan? RetryAfter = null) : DeliveryOutcome
+    {
+        /// <summary>The status of the response; null when there was none.</summary>
+        public int? Status { get; init; }
+
+        /// <summary>Whether the receiver asks for fewer requests, and finds no fault in the events.</summary>
+        public bool IsRateLimit => Status == 429 || (Status is 502 or 503 or 504 && RetryAfter is not null);
+
+        /// <summary>Whether the receiver seems to have too many requests.</summary>
+        public bool IsOverload => Status is 502 or 503 or 504 && RetryAfter is null;
+    }
 
     /// <summary>The receiver wants no more: the subscription pauses, and the attempt does not count.</summary>
     public sealed record Gone(string Why) : DeliveryOutcome;

@@ -24,6 +24,7 @@ internal sealed class Lanes
         Withdraw(lane);
         lane.Events.Enqueue(pending);
         lane.Claimed += pending.Claim != 0 ? 1 : 0;
+        lane.Changes += pending.IsLetter ? 0 : 1;
         Offer(pending.Facts.Lane, lane);
     }
 
@@ -35,6 +36,7 @@ internal sealed class Lanes
         {
             Withdraw(lane);
             lane.Claimed += (claim != 0 ? 1 : 0) - (pending.Claim != 0 ? 1 : 0);
+            lane.Changes -= isFinished && !pending.IsLetter ? 1 : 0;
         }
 
         (pending.Claim, pending.Due, pending.IsFinished) = (claim, due, isFinished);
@@ -42,6 +44,53 @@ internal sealed class Lanes
         {
             Offer(pending.Facts!.Lane, lane);
         }
+    }
+
+    /// <summary>Turns a change into a replayed dead letter.</summary>
+    public void MakeLetter(PendingEvent pending)
+    {
+        pending.IsLetter = true;
+        _lanes[pending.Facts!.Lane].Changes--;
+    }
+
+    /// <summary>How many events of a lane are no dead letters.</summary>
+    public int ChangesOf(ulong lane) => _lanes.GetValueOrDefault(lane)?.Changes ?? 0;
+
+    /// <summary>The first event of an event's lane.</summary>
+    public PendingEvent HeadOf(PendingEvent pending) => _lanes[pending.Facts!.Lane].Events.Peek();
+
+    /// <summary>The lanes with changes behind one that has failed, and those with more changes than a number.</summary>
+    public List<(ulong Lane, bool HasFailed)> Backlogs(int longerThan) =>
+    [
+        .. from lane in _lanes
+           let hasFailed = lane.Value.Events.Peek().HasFailed
+           where lane.Value.Changes > (hasFailed ? 1 : longerThan)
+           select (lane.Key, hasFailed),
+    ];
+
+    /// <summary>
+    /// Removes a lane's newest changes, as far as reading them again from the change log loses nothing.
+    /// </summary>
+    /// <param name="number">The lane.</param>
+    /// <param name="keep">How many changes stay at least; 1 or more.</param>
+    /// <returns>The removed ones, oldest first.</returns>
+    public List<PendingEvent> Trim(ulong number, int keep)
+    {
+        var lane = _lanes[number];
+        var changes = lane.Events.Where(static one => one is { IsFinished: false, IsLetter: false });
+        var removed = changes.Skip(keep).ToList();
+        removed.RemoveRange(0, removed.FindLastIndex(MustStay) + 1);
+        if (removed.Count > 0)
+        {
+            removed.ForEach(static one => one.IsFinished = true);
+            lane.Events = new Queue<PendingEvent>(lane.Events.Where(static one => !one.IsFinished));
+            lane.Changes -= removed.Count;
+        }
+
+        return removed;
+
+        static bool MustStay(PendingEvent one) =>
+            one.Claim != 0 || one.IsExpired || one.Due == PendingEvent.Never || one.Facts!.Op == EventFacts.Snapshot;
     }
 
     /// <summary>Makes those events ready whose time has come.</summary>
@@ -66,13 +115,16 @@ internal sealed class Lanes
             return [];
         }
 
-        return first.Attempts > 0 || most == 1
+        return !IsUntried(first) || most == 1
             ? [first]
             : [.. _ready.SelectMany(head => Untried(_lanes[head.Facts!.Lane])).Take(most)];
     }
 
     private static IEnumerable<PendingEvent> Untried(Lane lane) =>
-        lane.Events.Where(static one => !one.IsFinished).TakeWhile(static one => one.Attempts == 0);
+        lane.Events.Where(static one => !one.IsFinished).TakeWhile(IsUntried);
+
+    private static bool IsUntried(PendingEvent pending) =>
+        pending is { Attempts: 0, GoesAlone: false, Due: not PendingEvent.Never };
 
     private static int ByPlace(PendingEvent one, PendingEvent other) => one.Place.CompareTo(other.Place);
 
@@ -106,8 +158,11 @@ internal sealed class Lanes
 
     private sealed class Lane
     {
-        public Queue<PendingEvent> Events { get; } = new(1);
+        public Queue<PendingEvent> Events { get; set; } = new(1);
 
         public int Claimed { get; set; }
+
+        /// <summary>Its unfinished events that are no dead letters.</summary>
+        public int Changes { get; set; }
     }
 }

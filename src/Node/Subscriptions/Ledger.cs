@@ -14,23 +14,32 @@ internal sealed record Verdict(EventPlace Place, bool IsDone, TimeSpan? After = 
 }
 
 /// <summary>Decides who has which events, and what follows from a failure. It does no I/O. For one thread.</summary>
-internal sealed class Ledger
+internal sealed partial class Ledger
 {
     /// <summary>The longest pause that a worker or a receiver can ask for.</summary>
     public static readonly TimeSpan LongestPause = TimeSpan.FromDays(30);
 
     private const int LongestWhy = 500;
 
+    /// <summary>For so long after a take the subscription counts as one with workers.</summary>
+    private static readonly TimeSpan _workerTimeout = TimeSpan.FromMinutes(1);
+
     private readonly SubscriptionDefinition _definition;
     private readonly TimeProvider _time;
     private readonly ulong _cluster;
     private readonly long _rowsAt;
     private readonly Dictionary<long, Holding> _claims = [];
-    private readonly HashSet<PendingEvent> _dying = [];
+    private readonly ReceiverBackoff _backoff = new();
     private long _lastPush;
+    private long? _lastTake;
+
+    // In the order of their changes, so that a key's dead letters are written in order.
+    private readonly SortedSet<PendingEvent> _dying =
+        new(Comparer<PendingEvent>.Create(static (one, other) => one.Place.CompareTo(other.Place)));
 
     /// <summary>Goes on from saved progress. Every claim gets its full time, so no election shortens one.</summary>
-    public Ledger(SubscriptionDefinition definition, SubscriptionProgress saved, TimeProvider time)
+    public Ledger(
+        SubscriptionDefinition definition, SubscriptionProgress saved, TimeProvider time, WindowBudget? budget = null)
     {
         (_definition, _time, _cluster, _rowsAt) = (definition, time, saved.Cluster, saved.RowsAt);
         (Pause, LastClaim, FailingSince) = (saved.Pause, saved.LastClaim, saved.FailingSince);
@@ -40,7 +49,7 @@ internal sealed class Ledger
             saved = saved with { Open = [.. saved.Open.Select(static open => open with { Claim = 0 })] };
         }
 #endif
-        Window = new EventWindow(saved);
+        Window = new EventWindow(saved, definition.LaneRule(), budget);
         foreach (var claim in Window.Events.Where(static one => one.Claim != 0).GroupBy(static one => one.Claim))
         {
             _claims[claim.Key] = new Holding([.. claim]) { Since = time.GetTimestamp() };
@@ -77,7 +86,8 @@ internal sealed class Ledger
     public HashSet<EventPlace> Revived { get; } = [];
 
     /// <summary>Whether events can be handed out now.</summary>
-    public bool HasReady => Pause is null && Window is { IsLoaded: true, Lanes.Ready: > 0 };
+    public bool HasReady =>
+        Pause is null && Window is { IsLoaded: true, Lanes.Ready: > 0 } && _backoff.Until <= Now;
 
     private long Now => _time.GetUtcNow().ToUnixTimeMilliseconds();
 
@@ -96,6 +106,15 @@ internal sealed class Ledger
         }
 
         Window.Lanes.Advance(Now);
+        var hasWorkers = _lastTake is { } take && _time.GetElapsedTime(take) < _workerTimeout;
+        Window.HasConsumers = Pause is null && (_definition.Push is not null || hasWorkers);
+    }
+
+    /// <summary>A worker asks for events, so the window may take more of the node's memory.</summary>
+    public void NoteWorker()
+    {
+        _lastTake = _time.GetTimestamp();
+        Window.HasConsumers = Pause is null;
     }
 
     /// <summary>Hands out ready events under a new claim.</summary>
@@ -184,28 +203,6 @@ internal sealed class Ledger
         return null;
     }
 
-    /// <summary>Takes the outcome of a push.</summary>
-    public void Report(long claim, DeliveryOutcome outcome)
-    {
-        var events = HeldBy(claim);
-        switch (outcome)
-        {
-            case DeliveryOutcome.Delivered:
-                events.ForEach(Succeed);
-                break;
-            case DeliveryOutcome.Failed failed:
-                var mayBeLast = events is [var only] && (failed.RetryAfter is null || HasHadItsTime(only));
-                events.ForEach(one => Fail(one, failed.Why, failed.RetryAfter, mayBeLast));
-                break;
-            case DeliveryOutcome.Gone gone:
-                Release(claim);
-                PauseFor(LastFailure = Shorten(gone.Why));
-                break;
-        }
-
-        _ = _claims.Remove(claim);
-    }
-
     /// <summary>Hands nothing out from now on. The first reason stays.</summary>
     public void PauseFor(string reason)
     {
@@ -216,12 +213,14 @@ internal sealed class Ledger
     /// <summary>Ends a pause, and has every event that waits for a retry tried now.</summary>
     public void Resume()
     {
-        foreach (var pending in Window.Events.Where(one => one is { Claim: 0, Due: > 0 } && !_dying.Contains(one)))
+        var waiting = Window.Events.Where(static one => one is { Claim: 0, Due: > 0 });
+        foreach (var pending in waiting.Where(one => _definition.StopsOnFailure || !_dying.Contains(one)))
         {
             Window.Lanes.Set(pending, claim: 0, due: 0);
         }
 
         Pause = null;
+        _backoff.Clear();
         Version++;
     }
 
@@ -236,12 +235,25 @@ internal sealed class Ledger
         Version++;
     }
 
-    /// <summary>Dead letters were written: their keys go on.</summary>
+    /// <summary>Dead letters were written. Their keys go on, unless a failure is to stop its key.</summary>
     public void Bury(IReadOnlySet<PendingEvent> events)
     {
         foreach (var pending in events)
         {
-            Window.Finish(pending);
+            _ = _dying.Remove(pending);
+            if (!_definition.StopsOnFailure)
+            {
+                Window.Finish(pending);
+            }
+            else if (pending.IsFinished)
+            {
+                // It was delivered while its letter was written.
+                _ = Revived.Add(pending.Place);
+            }
+            else
+            {
+                Window.KeepAsLetter(pending);
+            }
         }
 
         _ = _dying.RemoveWhere(static one => one.IsFinished);
@@ -252,6 +264,7 @@ internal sealed class Ledger
     public void ForgetLetters()
     {
         Window.Letters.ToList().ForEach(Window.Finish);
+        _ = _dying.RemoveWhere(static one => one.IsFinished);
         Revived.Clear();
         Version++;
     }
@@ -259,7 +272,7 @@ internal sealed class Ledger
     /// <summary>What is to be saved.</summary>
     /// <param name="ending">Events that the same transaction writes as dead letters.</param>
     public SubscriptionProgress ToProgress(IReadOnlySet<PendingEvent> ending) =>
-        Window.ToProgress(_cluster, ending) with
+        Window.ToProgress(_cluster, ending, keepsEnding: _definition.StopsOnFailure) with
         {
             RowsAt = _rowsAt,
             Pause = Pause,
@@ -293,46 +306,13 @@ internal sealed class Ledger
     private void Succeed(PendingEvent pending)
     {
         Window.Finish(pending);
+        _ = _dying.Remove(pending);
         if (pending.IsLetter)
         {
             _ = Revived.Add(pending.Place);
         }
 
         (FailingSince, Delivered, Version) = (0, Delivered + 1, Version + 1);
-    }
-
-    /// <summary>A receiver that asks for short pauses must not use up in seconds what is meant to last days.</summary>
-    private bool HasHadItsTime(PendingEvent pending) =>
-        Now - (pending.FirstFailure ?? Now) >= _definition.Retries.Sum(static pause => pause.TotalMilliseconds);
-
-    private void Fail(PendingEvent pending, string why, TimeSpan? after, bool mayBeLast = true)
-    {
-        pending.FirstFailure ??= Now;
-        pending.Why = LastFailure = Shorten(why);
-        pending.Attempts++;
-        (FailingSince, Failed, Version) = (FailingSince > 0 ? FailingSince : Now, Failed + 1, Version + 1);
-#if CHAOS
-        if (StateMachine.Mutant.Is(StateMachine.Mutant.PassFailedEvent))
-        {
-            Window.Finish(pending);
-            return;
-        }
-#endif
-        // A failed batch does not tell which event is bad, so each gets an attempt of its own.
-        var isSpent = pending.Attempts > _definition.Retries.Length;
-        pending.GoesAlone = isSpent && !mayBeLast;
-        if (isSpent && mayBeLast)
-        {
-            Window.Lanes.Set(pending, claim: 0, PendingEvent.Never);
-            _ = !_definition.StopsOnFailure && _dying.Add(pending);
-            return;
-        }
-
-        // The jitter keeps events that failed together from coming back together.
-        var scheduled = _definition.Retries.ElementAtOrDefault(pending.Attempts - 1);
-        var pause = after ?? scheduled * (1 + (Random.Shared.NextDouble() / 10));
-        var milliseconds = (long)Math.Min(pause.TotalMilliseconds, LongestPause.TotalMilliseconds);
-        Window.Lanes.Set(pending, claim: 0, due: milliseconds > 0 ? Now + milliseconds : 0);
     }
 
     private sealed class Holding(List<PendingEvent> events)

@@ -13,9 +13,6 @@ internal sealed record EventFacts(long Time, string Op, string Table, byte[] Key
 {
     /// <summary>The operation of a row that is delivered as it stands.</summary>
     public const string Snapshot = "snapshot";
-
-    /// <summary>About how many bytes of memory its event takes.</summary>
-    public int Weight => 256 + Key.Length;
 }
 
 /// <summary>An unfinished event. The subscription's lock guards it.</summary>
@@ -28,7 +25,7 @@ internal sealed class PendingEvent(EventPlace place, bool isLetter)
 
     public EventPlace Place => place;
 
-    public bool IsLetter => isLetter;
+    public bool IsLetter { get; set; } = isLetter;
 
     /// <summary>Null until a new leader has found the change again.</summary>
     public EventFacts? Facts { get; set; }
@@ -51,10 +48,19 @@ internal sealed class PendingEvent(EventPlace place, bool isLetter)
     /// <summary>When this leader first saw it fail, in milliseconds since 1970 (UTC).</summary>
     public long? FirstFailure { get; set; }
 
-    /// <summary>Whether a worker gets it without others, because they failed its last attempt together.</summary>
+    /// <summary>Whether it is sent without others, because it failed together with them.</summary>
     public bool GoesAlone { get; set; }
 
+    /// <summary>How often the receiver has asked to wait when it got this event.</summary>
+    public int Deferrals { get; set; }
+
+    /// <summary>Whether it waits to be written as a dead letter, because its history is about to go.</summary>
+    public bool IsExpired { get; set; }
+
     public bool IsFinished { get; set; }
+
+    /// <summary>Whether an attempt has failed, also one that did not count.</summary>
+    public bool HasFailed => Attempts > 0 || Due > 0 || FirstFailure is not null;
 
     public OpenEvent ToOpen() => new(Place, Attempts, Due, Math.Max(0, Claim), Returned, IsLetter);
 }

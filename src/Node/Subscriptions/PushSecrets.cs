@@ -5,6 +5,13 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Subscriptions;
 
+/// <summary>A key that was replaced, and signs until a time.</summary>
+internal sealed record RetiredKey(byte[] Key, DateTimeOffset Until)
+{
+    /// <summary>Keeps the key out of logs.</summary>
+    public override string ToString() => nameof(RetiredKey);
+}
+
 /// <summary>What a push needs and nobody may read. It is in no row.</summary>
 /// <param name="Key">The key that signs.</param>
 /// <param name="FormerKey">The key before it; null for none.</param>
@@ -18,7 +25,13 @@ internal sealed record PushSecrets(
 
     private const string Prefix = "whsec_";
 
+    /// <summary>Each key adds a signature to a header, and receivers limit the length of headers.</summary>
+    private const int MaximumOlderKeys = 30;
+
     private static readonly TimeSpan _overlap = TimeSpan.FromHours(24);
+
+    /// <summary>The keys before <see cref="FormerKey"/> that may still sign, newest first; null for none.</summary>
+    public IReadOnlyList<RetiredKey>? OlderKeys { get; init; }
 
     public static byte[] NewKey() => RandomNumberGenerator.GetBytes(32);
 
@@ -43,11 +56,34 @@ internal sealed record PushSecrets(
             : null;
 
     /// <summary>The same with another key. The present one goes on signing while receivers change over.</summary>
-    public PushSecrets With(byte[] key, DateTimeOffset now) =>
-        key.AsSpan().SequenceEqual(Key) ? this : new PushSecrets(key, Key, now + _overlap, Headers);
+    /// <param name="key">The new key.</param>
+    /// <param name="now">The time.</param>
+    /// <param name="stateVersion">The cluster's state version. Older ones store one former key.</param>
+    public PushSecrets With(byte[] key, DateTimeOffset now, int stateVersion)
+    {
+        if (key.AsSpan().SequenceEqual(Key))
+        {
+            return this;
+        }
+
+        var older = RetiredAt(now).Take(MaximumOlderKeys).ToList();
+        return new PushSecrets(key, Key, now + _overlap, Headers)
+        {
+            OlderKeys = older.Count > 0 && stateVersion >= EntryFormats.OfSubscriptionInfo ? older : null,
+        };
+    }
+
+    /// <summary>The keys that sign at a time, newest first.</summary>
+    public byte[][] KeysAt(DateTimeOffset now) => [Key, .. RetiredAt(now).Select(static retired => retired.Key)];
 
     public byte[] ToArray() => JsonSerializer.SerializeToUtf8Bytes(this, SubscriptionJson.Default.PushSecrets);
 
     /// <summary>Keeps the secrets out of logs.</summary>
     public override string ToString() => nameof(PushSecrets);
+
+    private IEnumerable<RetiredKey> RetiredAt(DateTimeOffset now)
+    {
+        RetiredKey[] former = FormerKey is null ? [] : [new RetiredKey(FormerKey, FormerUntil)];
+        return former.Concat(OlderKeys ?? []).Where(retired => now < retired.Until);
+    }
 }

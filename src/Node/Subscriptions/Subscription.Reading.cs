@@ -58,7 +58,8 @@ internal sealed partial class Subscription : IEventSink
 
     void IEventSink.ReadUpTo(EventPlace place) => Change(ledger => ledger.Window.ReadUpTo(place));
 
-    private T Look<T>(Func<Ledger, T> look)
+    /// <summary>Reads the ledger under the lock.</summary>
+    public T Look<T>(Func<Ledger, T> look)
     {
         lock (_gate)
         {
@@ -69,12 +70,17 @@ internal sealed partial class Subscription : IEventSink
     private async Task ReadAsync()
     {
         using var reader = new EventReader(Definition, _start, _services, this, _needed.Raise);
+        using var refill = new LaneRefill(this, _services, _needed.Raise);
         while (true)
         {
             Over.ThrowIfCancellationRequested();
             var needed = _needed.Next;
             var awaited = Volatile.Read(ref _awaited);
-            if (!Look(ledger => _waitsForRoom = ledger.Window.IsFull) && await reader.ReadAsync(awaited, Over))
+
+            // The parked lanes come first: their events are the oldest.
+            var hasMore = HasRoomToRead() && await refill.ReadAsync(reader.Next, Over);
+            hasMore |= HasRoomToRead() && await reader.ReadAsync(awaited, Over);
+            if (hasMore)
             {
                 await Task.Yield();
                 continue;
@@ -99,6 +105,8 @@ internal sealed partial class Subscription : IEventSink
         }
     }
 
+    private bool HasRoomToRead() => !Look(ledger => _waitsForRoom = ledger.Window.IsFull);
+
     /// <summary>Compares its position with the history. A compaction may have raced with it, or was forced.</summary>
     private void NoteLoss(IRowReader rows)
     {
@@ -113,7 +121,8 @@ internal sealed partial class Subscription : IEventSink
         var (next, events) = (ledger.Window.Next, ledger.Window.Events);
         var behind = Math.Max(0, rows.Position.Revision - next + 1);
         var isLost = !EventRenderer.Has(rows, next);
-        var since = ledger.Window.Oldest?.Facts?.Time ?? (behind > 0 && !isLost ? ChangeTimes.Of(rows, next) : null);
+        var oldest = ledger.Window.Oldest is { } first && first.Place.Revision == next ? first : null;
+        var since = oldest?.Facts?.Time ?? (behind > 0 && !isLost ? ChangeTimes.Of(rows, next) : null);
         var now = _services.Consensus.Clock.GetUtcNow();
         var seconds = since is { } time ? SecondsOf(now - ChangeTimes.DateOf(time)) : 0;
         var failing = now - DateTimeOffset.FromUnixTimeMilliseconds(ledger.FailingSince);
@@ -122,19 +131,27 @@ internal sealed partial class Subscription : IEventSink
             Name = Name,
             Revision = Revision,
             Definition = JsonElement.Parse(_row.Row.Value.Span),
+            Owner = Owner.Token,
             State = ledger.Pause is null ? SubscriptionState.Active : SubscriptionState.Paused,
             Reason = ledger.Pause,
             Next = next,
             Lag = new SubscriptionLag(behind, seconds),
             Open = events.Count(),
             Claimed = events.Count(static one => one.Claim != 0),
-            Retrying = events.Count(static one => one.Attempts > 0),
-            Dead = _letters.Count,
+            Retrying = events.Count(static one => one.HasFailed),
+            Dead = _storedLetters.Count,
+            DeadBytes = _storedLetters.Bytes,
             Held = behind > 0 ? new HistoryHeld(next - 1, seconds, Definition.Hold.TotalSeconds) : null,
             FailingSeconds = ledger.FailingSince > 0 && events.Any() ? SecondsOf(failing) : null,
             LastFailure = ledger.LastFailure,
             Attempts = new AttemptCounts(ledger.Delivered, ledger.Failed, ledger.Buried),
         };
+        if (next == SubscriptionProgress.Unknown.Next)
+        {
+            const string Reason = "the backup does not tell where it stood at the restored revision";
+            return status with { State = SubscriptionState.Lost, Reason = Reason, Held = null };
+        }
+
         return !isLost ? status : status with
         {
             State = SubscriptionState.Lost,

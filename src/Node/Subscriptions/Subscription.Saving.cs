@@ -15,9 +15,7 @@ internal sealed partial class Subscription
     private readonly SemaphoreSlim _saving = new(1, 1);
     private readonly Signal _ticked = new();
 
-    // The length of each dead letter. It changes under both locks, so either is enough to read it.
-    private readonly Dictionary<EventPlace, int> _letters = [];
-    private EventPlace _savedReach;
+    private (EventPlace Reached, long Next) _savedReach;
     private long _savedVersion;
     private bool _savesReach;
     private string? _toldReason;
@@ -54,13 +52,9 @@ internal sealed partial class Subscription
         async () =>
         {
             Change(static ledger => ledger.ForgetLetters());
-            if (!await ProposeAsync([DeadLetters.RemoveAll(Name)], progress: null, cancellation))
-            {
-                return false;
-            }
-
-            Change(_ => _letters.Clear());
-            return await SaveChangesAsync(cancellation);
+            _mustRecount = true;
+            return await ProposeAsync([DeadLetters.RemoveAll(Name)], progress: null, cancellation)
+                && await SaveChangesAsync(cancellation);
         },
         cancellation);
 
@@ -90,14 +84,32 @@ internal sealed partial class Subscription
         while (true)
         {
             await _ticked.Next.WaitAsync(Over);
-            var hasLetters = Change(static ledger => ledger.Revived.Count > 0 || ledger.Dying.Any());
             var savesReach = Interlocked.Exchange(ref _savesReach, false);
             if (savesReach)
             {
                 TellIfStopped();
+                Change(IsolateFailingKeys);
             }
 
+            var hasLetters = Change(static ledger => ledger.Revived.Count > 0 || ledger.Dying.Any());
             _ = await SaveAsync(Over, savesReach || hasLetters);
+        }
+    }
+
+    /// <summary>Keeps keys that fail from taking the history or the window of all others.</summary>
+    private void IsolateFailingKeys(Ledger ledger)
+    {
+        if (_services.KeptHistory is { } kept)
+        {
+            // The margin covers an attempt that is under way, and writing the letters.
+            var age = kept > Definition.Hold ? kept : Definition.Hold;
+            var margin = TimeSpan.FromTicks(Math.Min(age.Ticks / 10, TimeSpan.TicksPerHour));
+            ledger.Expire((_services.Consensus.Clock.GetUtcNow() - age + margin).ToUnixTimeMilliseconds() * 1000);
+        }
+
+        if (!Definition.IsTotal && _services.Consensus.StateVersion >= EntryFormats.OfSubscriptionInfo)
+        {
+            ledger.Window.ParkBlockedLanes();
         }
     }
 
@@ -119,9 +131,9 @@ internal sealed partial class Subscription
     {
         while (true)
         {
-            // An account of its own: the pushes that hang must not keep their own dead letters from being written.
-            using var share = new EventShare(new EventAccount(_services.Room));
-            var (dying, letters, pieces) = PrepareLetters(share);
+            RecountLettersIfUnsure();
+            using var memory = ReserveForLetters();
+            var (dying, letters, pieces) = PrepareLetters(memory);
             // A change may be longer than an entry should be. Its letter comes last, and makes it count.
             while (pieces.Sum(static piece => (long)piece.Value.Length) > 2 * DeadLetters.PieceBytes)
             {
@@ -138,13 +150,15 @@ internal sealed partial class Subscription
 
             var (version, progress, revived) = Look(
                 ledger => (ledger.Version, ledger.ToProgress(dying), ledger.Revived.Take(LettersAtOnce).ToList()));
+            var revivedLetters = FindLetters(revived);
+            _mustRecount |= revived.Count > 0;
             List<Operation> rows =
             [
                 .. revived.SelectMany(place => DeadLetters.Remove(Name, place)),
                 .. pieces,
                 .. letters.Select(letter => DeadLetters.Write(Name, letter)),
             ];
-            if (rows.Count == 0 && version == _savedVersion && progress.Reached == _savedReach)
+            if (rows.Count == 0 && version == _savedVersion && (progress.Reached, progress.Next) == _savedReach)
             {
                 return true;
             }
@@ -154,76 +168,26 @@ internal sealed partial class Subscription
                 return false;
             }
 
-            (_savedVersion, _savedReach) = (version, progress.Reached);
+            _savedVersion = version;
+            _savedReach = (progress.Reached, progress.Next);
             if (rows.Count == 0)
             {
                 return true;
             }
 
+            _letters.Add(-revivedLetters.Count, -revivedLetters.Sum(static letter => (long)letter.Bytes));
+            _mustRecount = false;
             Change(ledger =>
             {
+                _storedLetters = (_letters.Count, _letters.Bytes);
                 ledger.Revived.ExceptWith(revived);
-                revived.ForEach(place => _letters.Remove(place));
-                letters.ForEach(letter => _letters[letter.Place()] = letter.Bytes);
                 ledger.Bury(dying);
                 if (letters.Count > 0)
                 {
-                    _ = HasRoomForLetter(ledger, _letters.Count, LetterBytes());
+                    _ = HasRoomForLetter(ledger);
                 }
             });
         }
-    }
-
-    /// <summary>Renders some of the events whose last attempt has failed. The others come later.</summary>
-    private (HashSet<PendingEvent> Events, List<DeadLetter> Letters, List<Operation.Put> Pieces) PrepareLetters(
-        EventShare share)
-    {
-        var (events, letters, pieces) =
-            (new HashSet<PendingEvent>(), new List<DeadLetter>(), new List<Operation.Put>());
-        var dying = Look(static ledger => ledger.Dying.Take(LettersAtOnce).ToList());
-        if (dying.Count == 0 || _services.IsDiskLow())
-        {
-            return (events, letters, pieces);
-        }
-
-        using var rows = Store.Read();
-        using var renderer = new EventRenderer(Name, _services.Ids, rows, share);
-        var (stored, added) = (LetterBytes(), 0L);
-        foreach (var pending in dying.TakeWhile(_ => added < BatchBytes && !share.IsDenied))
-        {
-            var isNew = !_letters.ContainsKey(pending.Place);
-            if ((isNew && !Change(ledger => HasRoomForLetter(ledger, _letters.Count + letters.Count, stored + added)))
-                || renderer.ChangeOf(pending) is not { } change)
-            {
-                continue;
-            }
-
-            var (place, facts, why) = (pending.Place, pending.Facts!, pending.Why ?? "its attempts ran out");
-            var now = _services.Time.GetUtcNow();
-            letters.Add(
-                new(place.Revision, place.Position, facts.Time, facts.Lane, change.Length, now, pending.Attempts, why));
-            pieces.AddRange(isNew ? DeadLetters.WriteChange(Name, place, change) : []);
-            added += change.Length;
-            _ = events.Add(pending);
-        }
-
-        return (events, letters, pieces);
-    }
-
-    private long LetterBytes() => _letters.Values.Sum(static bytes => (long)bytes);
-
-    /// <summary>Pauses the subscription when it has as many dead letters as it may.</summary>
-    private static bool HasRoomForLetter(Ledger ledger, int count, long bytes)
-    {
-        // A replay must go on even if new letters come before old ones go.
-        var factor = ledger.Window.Letters.Count > 0 ? 2 : 1;
-        var hasRoom = count < factor * DeadLetters.Most && bytes < factor * DeadLetters.MostBytes;
-        if (!hasRoom)
-        {
-            ledger.PauseFor("it has as many dead letters as it may: replay or discard them, and resume it");
-        }
-
-        return hasRoom;
     }
 
     /// <summary>Writes rows and progress together, and only in this term and under this definition.</summary>

@@ -1,5 +1,5 @@
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Changes;
-using RaftCluster.Node.Connections;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
@@ -11,20 +11,19 @@ namespace RaftCluster.Node.Subscriptions;
 /// <param name="Consensus">The port to agreement.</param>
 /// <param name="Hub">The node's changes, and its rows.</param>
 /// <param name="Tables">The node's definitions, which all subscriptions share.</param>
+/// <param name="Budgets">The node's budgets.</param>
 /// <param name="Cluster">The cluster's id.</param>
 /// <param name="Time">The clock.</param>
 /// <param name="Log">Told when a subscription stops delivering.</param>
 /// <param name="IsDiskLow">Whether any voter's disk is low.</param>
 internal sealed record SubscriptionServices(
-    IConsensus Consensus, ChangeHub Hub, Definitions Tables, ulong Cluster, TimeProvider Time, ILogger Log,
-    Func<bool> IsDiskLow)
+    IConsensus Consensus, ChangeHub Hub, Definitions Tables, NodeBudgets Budgets, ulong Cluster, TimeProvider Time,
+    ILogger Log, Func<bool> IsDiskLow)
 {
-    public EventIds Ids { get; } = new(Cluster);
+    /// <summary>For how long history stays at least, whoever holds it; null when only a request drops it.</summary>
+    public TimeSpan? KeptHistory { get; init; }
 
-    /// <summary>
-    /// The memory for the events of all subscriptions. It is not that of answers, or a slow receiver would stop reads.
-    /// </summary>
-    public AnswerRoom Room { get; } = new();
+    public LetterQuota LetterQuota { get; } = new();
 }
 
 /// <summary>One revision of a subscription's definition, served in one term. Safe from any thread.</summary>
@@ -48,7 +47,7 @@ internal sealed partial class Subscription : IDeliveries
     private readonly CancellationTokenSource _over = new();
     private readonly Lock _gate = new();
     private readonly Ledger _ledger;
-    private readonly EventAccount _account;
+    private readonly WindowBudget _windowBudget;
 
     // The first wakes those who wait for events, and the second the task that reads them.
     private readonly Signal _offered = new();
@@ -58,14 +57,16 @@ internal sealed partial class Subscription : IDeliveries
     private readonly Lock _claiming = new();
     private long _pushedBytes;
 
-    // Whether the last claim found no memory for its first event.
-    private volatile bool _lacksRoom;
+    // The memory that the last claim needed for its first event, and did not get; otherwise 0.
+    private long _deniedBytes;
 
     /// <summary>Loads a subscription from a view that has all that earlier leaders saved.</summary>
     public Subscription(SubscriptionServices services, long term, SubscriptionRow row, IRowReader rows)
     {
         (_services, _term, _row, _secrets) = (services, term, row, PushSecrets.Read(rows, row.Name));
-        (_account, LetterPages) = (new EventAccount(services.Room), new EventAccount(services.Room));
+        Owner = SubscriptionOwner.Read(rows, Name);
+        var history = services.Consensus.HistoryId;
+        Ids = Owner.HasOwnIds ? EventIds.Own(history, Name) : EventIds.Shared(history);
         _start = row.ReadProgress(rows);
         if (_start.Cluster != services.Cluster)
         {
@@ -78,19 +79,17 @@ internal sealed partial class Subscription : IDeliveries
             };
         }
 
-        _savedReach = _start.Reached;
+        _savedReach = (_start.Reached, _start.Next);
+        _letters = new LetterTally(Owner.HasQuota ? Owner.Token : null, Definition.Table);
+        _windowBudget = new WindowBudget(services.Budgets.SubscriptionWindows);
 
         // A retry that was timed by a wall clock which had jumped ahead would wait for as long as the jump.
-        _ledger = new Ledger(row.Definition, _start, services.Consensus.Clock);
-        foreach (var letter in DeadLetters.Read(rows, Name))
-        {
-            _letters[letter.Place()] = letter.Bytes;
-            if (_ledger.Window.Find(letter.Place()) is { IsLetter: true })
-            {
-                _ledger.Window.AddLetter(letter.Place(), letter.Facts());
-            }
-        }
+        _ledger = new Ledger(row.Definition, _start, services.Consensus.Clock, _windowBudget);
 
+        // The reader needs only the place to begin at. The saved events would stay in memory outside the budget.
+        _start = _start with { Reached = _ledger.Window.Wanted, Open = [], Parked = [] };
+        LoadLetters(rows);
+        services.LetterQuota.Track(Name, _letters);
         _ledger.Window.Letters.Where(static letter => letter.Facts is null).ToList().ForEach(_ledger.Window.Finish);
         PauseIfUnfit(rows);
     }
@@ -104,8 +103,9 @@ internal sealed partial class Subscription : IDeliveries
 
     public PushSecrets Secrets => _secrets ?? throw new InvalidOperationException("only a push has secrets");
 
-    /// <summary>The memory of its listed dead letters. A receiver that hangs must not hide them.</summary>
-    public EventAccount LetterPages { get; }
+    public SubscriptionOwner Owner { get; }
+
+    public EventIds Ids { get; }
 
     /// <summary>Cancelled when this node serves it no more. Whoever needs it looks for it anew.</summary>
     public CancellationToken Over => _over.Token;
@@ -128,7 +128,14 @@ internal sealed partial class Subscription : IDeliveries
             : Task.CompletedTask);
 
     /// <summary>Stops serving it. Nobody who waits for that runs inside this call.</summary>
-    public void End() => _ = _over.CancelAsync();
+    public void End()
+    {
+        _ = _over.CancelAsync();
+        lock (_gate)
+        {
+            _windowBudget.Dispose();
+        }
+    }
 
     /// <summary>Waits until events are ready and have room, or it is lost.</summary>
     /// <returns>False when the wait was cancelled first.</returns>
@@ -146,12 +153,13 @@ internal sealed partial class Subscription : IDeliveries
             return null;
         }
 
-        var (rendered, share) = (new List<DeliveredEvent>(events.Count), new EventShare(_account));
+        var rendered = new List<DeliveredEvent>(events.Count);
+        var memory = _services.Budgets.SubscriptionEvents.Open(Name);
         using var rows = Store.Read();
-        using var renderer = new EventRenderer(Name, _services.Ids, rows, share);
+        using var renderer = new EventRenderer(Name, Ids, rows, _services.Tables, memory);
         try
         {
-            while (rendered.Count < events.Count && share.Bytes < BatchBytes
+            while (rendered.Count < events.Count && renderer.Bytes < BatchBytes
                 && renderer.Render(events[rendered.Count]) is { } one)
             {
                 rendered.Add(one);
@@ -160,19 +168,25 @@ internal sealed partial class Subscription : IDeliveries
         catch
         {
             // Nobody has seen these events, so they must not lose an attempt to a claim that runs out.
-            share.Dispose();
+            memory.Dispose();
             Change(ledger => ledger.Release(claim));
             throw;
         }
 
-        _lacksRoom = share.IsDenied && rendered.Count == 0;
+        Volatile.Write(ref _deniedBytes, rendered.Count == 0 ? renderer.Denied : 0);
         if (rendered.Count < events.Count)
         {
             Change(ledger => ledger.Release(claim, from: rendered.Count));
             NoteLoss(rows);
         }
 
-        return rendered.Count > 0 ? new Delivery(claim, rendered, share) : null;
+        if (rendered.Count == 0)
+        {
+            memory.Dispose();
+            return null;
+        }
+
+        return new Delivery(claim, rendered, memory);
     }
 
     /// <summary>Changes the ledger under the lock, and wakes those who can go on then.</summary>
@@ -187,7 +201,7 @@ internal sealed partial class Subscription : IDeliveries
                 _offered.Raise();
             }
 
-            if (_waitsForRoom && !_ledger.Window.IsFull)
+            if ((_waitsForRoom || _ledger.Window.MayNeedRefill) && !_ledger.Window.IsFull)
             {
                 _needed.Raise();
             }
@@ -203,18 +217,6 @@ internal sealed partial class Subscription : IDeliveries
         return true;
     });
 
-    /// <summary>Has all dead letters delivered again. No letter is written or removed meanwhile.</summary>
-    /// <returns>False when nothing was done.</returns>
-    public ValueTask<bool> ReplayLettersAsync(CancellationToken cancellation) => InTurnAsync(
-        () =>
-        {
-            using var rows = Store.Read();
-            var letters = DeadLetters.Read(rows, Name).Select(static one => (one.Place(), one.Facts())).ToList();
-            Change(ledger => ledger.Replay(letters));
-            return new(true);
-        },
-        cancellation);
-
     /// <summary>Why it can't deliver as it is defined; null when it can.</summary>
     public string? FindFault(IRowReader rows)
     {
@@ -223,36 +225,35 @@ internal sealed partial class Subscription : IDeliveries
             return "its secret is not in the restored backup: define it again";
         }
 
-        return Definition.Table is { } table
-            && _services.Tables.Find(rows, table, rows.Position.Revision) is { Definition.Leaderless: not null }
-                ? $"{table} was made anew without a leader, so it has no change log"
-                : null;
+        if (Definition.Table is not { } name
+            || _services.Tables.Find(rows, name, rows.Position.Revision) is not { } table)
+        {
+            return null;
+        }
+
+        if (table.Definition.Leaderless is not null)
+        {
+            return $"{name} was made anew without a leader, so it has no change log";
+        }
+
+        return Definition.CheckColumns(table.Definition) is { } unfit
+            ? $"{name} has changed, and {unfit.Place} {unfit.Detail}: change the subscription, and resume it"
+            : null;
     }
 
     /// <inheritdoc/>
-    public async ValueTask<Delivery> NextAsync(CancellationToken cancellation)
-    {
-        while (true)
-        {
-            cancellation.ThrowIfCancellationRequested();
-            Over.ThrowIfCancellationRequested();
-            if (ClaimForPush() is { } delivery)
-            {
-                return delivery;
-            }
-
-            _ = await WaitToClaimAsync(() => _ledger.HasReady && !_isLost && HasRoomToPush, cancellation);
-        }
-    }
+    public ValueTask<bool> WaitForNextAsync(CancellationToken cancellation) =>
+        WaitToClaimAsync(() => _ledger.HasReady && !_isLost && HasRoomToPush, cancellation);
 
     /// <inheritdoc/>
     public void Report(Delivery delivery, DeliveryOutcome outcome)
     {
-        _ = Interlocked.Add(ref _pushedBytes, -delivery.Share.Bytes);
+        _ = Interlocked.Add(ref _pushedBytes, -delivery.Bytes);
         Change(ledger => ledger.Report(delivery.Claim, outcome));
     }
 
-    private Delivery? ClaimForPush()
+    /// <inheritdoc/>
+    public Delivery? TryNext()
     {
         lock (_claiming)
         {
@@ -261,17 +262,20 @@ internal sealed partial class Subscription : IDeliveries
                 return null;
             }
 
-            _ = Interlocked.Add(ref _pushedBytes, delivery.Share.Bytes);
+            _ = Interlocked.Add(ref _pushedBytes, delivery.Bytes);
             return delivery;
         }
     }
 
     private async ValueTask<bool> WaitToClaimAsync(Func<bool> isReady, CancellationToken cancellation)
     {
-        if (_lacksRoom)
+        if (Volatile.Read(ref _deniedBytes) is > 0 and var bytes)
         {
+            // It waits in the pool's queue, and the claim that follows reserves what is given back here.
             using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellation, Over);
-            await _account.WaitAsync(either.Token).AsTask().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            using var memory = _services.Budgets.SubscriptionEvents.Open(Name);
+            await memory.ResizeAsync(bytes, either.Token).AsTask()
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         return await WaitUntilAsync(isReady, cancellation);

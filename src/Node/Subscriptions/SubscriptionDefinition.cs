@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.IO.Hashing;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
@@ -35,6 +36,8 @@ internal sealed record SubscriptionDefinition
     public static readonly ImmutableArray<ChangeOperation> Operations =
         [ChangeOperation.Insert, ChangeOperation.Update, ChangeOperation.Delete];
 
+    public static readonly TimeSpan DefaultHold = TimeSpan.FromHours(96);
+
     /// <summary>The table; null for <c>kv</c> and all tables with a leader.</summary>
     public string? Table { get; init; }
 
@@ -59,7 +62,7 @@ internal sealed record SubscriptionDefinition
     public bool IsOfAnySite { get; init; }
 
     /// <summary>For how long it keeps history from being dropped.</summary>
-    public TimeSpan Hold { get; init; } = TimeSpan.FromHours(96);
+    public TimeSpan Hold { get; init; } = DefaultHold;
 
     /// <summary>How long a claim lasts.</summary>
     public TimeSpan ClaimFor { get; init; } = TimeSpan.FromSeconds(30);
@@ -78,6 +81,29 @@ internal sealed record SubscriptionDefinition
 
     /// <summary>The prefix in UTF-8.</summary>
     public byte[] PrefixBytes() => Encoding.UTF8.GetBytes(Prefix);
+
+    /// <summary>A number that changes when events may get other lanes.</summary>
+    public ulong LaneRule() => XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(By ?? ""), IsTotal ? 1 : 0);
+
+    /// <summary>Checks the columns that it names against its table.</summary>
+    public Fault? CheckColumns(TableDefinition table)
+    {
+        if (RowFilter.Bind(Where.Select(Tables.Where.Parse)!, table, out _) is { } unfit)
+        {
+            return new Fault("where", $"names {unfit.Place}, which {unfit.Detail}");
+        }
+
+        var named = Changed.Select(static column => (Member: "changed", Column: (string?)column));
+        foreach (var (member, column) in named.Append(("by", By)))
+        {
+            if (column is not null && !table.IsFree && table.PlaceOf(column) < 0)
+            {
+                return new Fault(member, $"names {column}, which {table.Unknown(column).Detail}");
+            }
+        }
+
+        return null;
+    }
 
     /// <summary>The word for a change.</summary>
     public static string NameOf(ChangeOperation operation) => operation switch
@@ -174,4 +200,5 @@ internal sealed record StoredPush(
 [JsonSerializable(typeof(StoredSubscription))]
 [JsonSerializable(typeof(PushSecrets))]
 [JsonSerializable(typeof(DeadLetter))]
+[JsonSerializable(typeof(SubscriptionOwner))]
 internal sealed partial class SubscriptionJson : JsonSerializerContext;

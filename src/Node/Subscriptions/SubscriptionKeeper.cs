@@ -84,6 +84,7 @@ internal sealed class SubscriptionKeeper(SubscriptionServices services) : IAsync
 
             found?.End();
             _ = _served.Remove(name);
+            services.LetterQuota.Track(name, tally: null);
             found = row is null ? null : new Subscription(services, _term, new SubscriptionRow(name, row), rows);
             if (found is not null)
             {
@@ -170,7 +171,12 @@ internal sealed class SubscriptionKeeper(SubscriptionServices services) : IAsync
         lock (_gate)
         {
             Volatile.Write(ref _term, 0);
-            Served().ForEach(static subscription => subscription.End());
+            foreach (var (name, subscription) in _served)
+            {
+                subscription.End();
+                services.LetterQuota.Track(name, tally: null);
+            }
+
             _served.Clear();
             return Task.WhenAll(_runs);
         }

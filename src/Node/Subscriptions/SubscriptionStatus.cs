@@ -22,6 +22,9 @@ internal sealed record SubscriptionStatus
 
     public required JsonElement Definition { get; init; }
 
+    /// <summary>The name of the token that owns it.</summary>
+    public string? Owner { get; init; }
+
     public required SubscriptionState State { get; init; }
 
     /// <summary>Why it is not active.</summary>
@@ -40,6 +43,8 @@ internal sealed record SubscriptionStatus
     public int Retrying { get; init; }
 
     public int Dead { get; init; }
+
+    public long DeadBytes { get; init; }
 
     public HistoryHeld? Held { get; init; }
 

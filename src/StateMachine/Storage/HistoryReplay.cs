@@ -1,8 +1,6 @@
 using System.Globalization;
-using System.Text;
 using RaftCluster.StateMachine.Idempotency;
 using RaftCluster.StateMachine.Replay;
-using RaftCluster.StateMachine.Subscriptions;
 
 namespace RaftCluster.StateMachine.Storage;
 
@@ -14,11 +12,13 @@ public sealed class HistoryReplay : IDisposable
 {
     private readonly Generation _generation;
     private readonly RecordedApplication _application;
+    private readonly ProgressReplay _progress;
 
     private HistoryReplay(Generation generation)
     {
         _generation = generation;
         _application = new RecordedApplication(generation.Changes);
+        _progress = new ProgressReplay(generation.Changes);
         Position = generation.Start;
     }
 
@@ -48,36 +48,29 @@ public sealed class HistoryReplay : IDisposable
         byte[] key,
         in RecordedVersion version,
         ReadOnlySpan<byte> contentType,
-        ReadOnlySpan<byte> value) =>
+        ReadOnlySpan<byte> value)
+    {
         _application.Write(operation, new RowId(table, key), version, contentType, value);
+        _progress.OnWrite(table, key, value, Position.Revision + 1);
+    }
 
     /// <summary>A row was removed.</summary>
     /// <exception cref="HistoryMismatchException">It is not there.</exception>
     public void Remove(byte[] table, byte[] key)
     {
         _application.Remove(new RowId(table, key));
-        foreach (var part in Ascii.Equals(table, SystemTables.Subscriptions) ? ProgressRecord.Parts : [])
-        {
-            _generation.Changes.SaveProgress(Encoding.UTF8.GetString(key), part, record: null);
-        }
+        _progress.OnRemove(table, key);
     }
 
-    /// <summary>
-    /// Keeps a record of a subscription, if the store has that subscription. Progress behind the store's revision is
-    /// cut off, since those changes have not happened here.
-    /// </summary>
+    /// <summary>Keeps a record of a subscription, unless it tells what has not happened here.</summary>
+    /// <param name="name">The subscription.</param>
+    /// <param name="part">Which record.</param>
+    /// <param name="record">The record, as the other store has it.</param>
+    /// <param name="isAtEnd">Whether this store has come as far as the other one.</param>
     /// <exception cref="StorageException">The disk failed.</exception>
-    public void KeepProgress(byte[] name, ProgressPart part, ProgressRecord record)
+    public void KeepProgress(byte[] name, ProgressPart part, ProgressRecord record, bool isAtEnd)
     {
-        var row = _generation.Changes.Find(Encoding.UTF8.GetBytes(SystemTables.Subscriptions), name);
-        if (row.Created == record.Created)
-        {
-            var content = part == ProgressPart.Position
-                ? SubscriptionProgress.Read(record).CutAt(Position.Revision).ToArray()
-                : record.Content;
-            _generation.Changes.SaveProgress(Encoding.UTF8.GetString(name), part, record with { Content = content });
-        }
-
+        _progress.Keep(name, part, record, isAtEnd);
         Commit(Position);
     }
 
@@ -154,7 +147,12 @@ public sealed class HistoryReplay : IDisposable
 
     /// <summary>Brings everything to disk where it stands, short of where the other store does.</summary>
     /// <exception cref="StorageException">The disk failed.</exception>
-    public void Stop() => _generation.Database.Flush();
+    public void Stop()
+    {
+        _progress.Stop();
+        Commit(Position);
+        _generation.Database.Flush();
+    }
 
     /// <summary>Closes the store; without <see cref="End"/> or <see cref="Stop"/> it may be behind <see cref="Position"/>.</summary>
     public void Dispose() => _generation.Dispose();

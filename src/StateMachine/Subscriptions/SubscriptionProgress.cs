@@ -12,16 +12,25 @@ namespace RaftCluster.StateMachine.Subscriptions;
 public readonly record struct OpenEvent(
     EventPlace Place, int Attempts, long Due, long Claim, long Returned, bool IsLetter);
 
+/// <summary>A lane whose events were passed over, because they wait behind another one. All are unfinished.</summary>
+/// <param name="Lane">The number that its events share.</param>
+/// <param name="From">The first place that was passed over.</param>
+public readonly record struct ParkedLane(ulong Lane, EventPlace From);
+
 /// <summary>How far a subscription has come. docs/formats/subscriptions.md has its bytes.</summary>
 /// <param name="Cluster">The id of the cluster that wrote it. In another cluster the subscription is paused.</param>
-/// <param name="Reached">All events before this place are finished, except those in <see cref="Open"/>.</param>
+/// <param name="Reached">All events before this place are finished, unless they are open or parked.</param>
 public sealed record SubscriptionProgress(ulong Cluster, EventPlace Reached)
 {
     /// <summary>Stands for the revision of the definition that the same transaction writes.</summary>
     public const long ThisRevision = -1;
 
     private const byte Format = 1;
+    private const byte FormatWithParked = 2;
     private const int LongestReason = 4096;
+
+    /// <summary>The progress after a restore that can't tell it. No history has revision 0, so it is lost.</summary>
+    public static SubscriptionProgress Unknown { get; } = new(Cluster: 0, new EventPlace(0, 0));
 
     /// <summary>The revision whose rows are delivered before any change; 0 for none.</summary>
     public long RowsAt { get; init; }
@@ -38,15 +47,29 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPlace Reached)
     /// <summary>The unfinished events before <see cref="Reached"/> in their order, then the replayed letters.</summary>
     public ImmutableArray<OpenEvent> Open { get; init; } = [];
 
+    /// <summary>The lanes with further unfinished events before <see cref="Reached"/>.</summary>
+    public ImmutableArray<ParkedLane> Parked { get; init; } = [];
+
+    /// <summary>Stands for the rule that numbered the parked lanes. Under another rule they mean nothing.</summary>
+    public ulong LaneRule { get; init; }
+
     /// <summary>The oldest revision that has unfinished events, or was not read to its end.</summary>
-    public long Next => Open is [{ IsLetter: false } first, ..] ? first.Place.Revision : Reached.Revision;
+    public long Next
+    {
+        get
+        {
+            var next = Open is [{ IsLetter: false } first, ..] ? first.Place.Revision : Reached.Revision;
+            return Parked.Aggregate(next, static (oldest, lane) => Math.Min(oldest, lane.From.Revision));
+        }
+    }
 
     /// <summary>Reads one.</summary>
     /// <exception cref="InvariantException">It is none.</exception>
     public static SubscriptionProgress Read(ProgressRecord record)
     {
         var reader = new SpanReader(record.Content.Span, "subscription's progress");
-        reader.Require(reader.U8("format") == Format, "format is unknown");
+        var format = reader.U8("format");
+        reader.Require(format is Format or FormatWithParked, "format is unknown");
         var cluster = (ulong)reader.I64("cluster");
         var reached = new EventPlace(reader.I64("revision"), reader.I64("position"));
         var rowsAt = reader.I64("revision of the rows");
@@ -62,25 +85,17 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPlace Reached)
             LastClaim = reader.I64("last claim"),
             FailingSince = reader.I64("time of the first failure"),
             Pause = reader.Text(LongestReason, "reason") is { Length: > 0 } reason ? reason : null,
+            LaneRule = format == Format ? 0 : (ulong)reader.I64("rule of the lanes"),
+            Parked = format == Format ? [] : ReadParked(ref reader),
             Open = ReadOpen(ref reader),
         };
     }
-
-    /// <summary>
-    /// The same in a history that ends at a revision: what comes after that is still to be delivered.
-    /// </summary>
-    public SubscriptionProgress CutAt(long revision) => this with
-    {
-        Reached = Reached.Revision > revision ? new EventPlace(revision + 1, 0) : Reached,
-        RowsAt = RowsAt > revision ? 0 : RowsAt,
-        Open = Open.RemoveAll(open => open.Place.Revision > revision),
-    };
 
     /// <summary>Writes it.</summary>
     public byte[] ToArray()
     {
         var writer = new ByteWriter();
-        writer.U8(Format);
+        writer.U8(Parked.IsEmpty ? Format : FormatWithParked);
         foreach (var number in (long[])[(long)Cluster, Reached.Revision, Reached.Position, RowsAt, LastClaim])
         {
             writer.I64(number);
@@ -88,6 +103,11 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPlace Reached)
 
         writer.I64(FailingSince);
         writer.Text(Pause ?? "", LongestReason, "a reason is a sentence");
+        if (!Parked.IsEmpty)
+        {
+            WriteParked(writer);
+        }
+
         var revision = 0L;
         foreach (var open in Open)
         {
@@ -101,6 +121,30 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPlace Reached)
         }
 
         return writer.End();
+    }
+
+    private void WriteParked(ByteWriter writer)
+    {
+        writer.I64((long)LaneRule);
+        WriteShort(writer, Parked.Length);
+        foreach (var (lane, from) in Parked)
+        {
+            writer.I64((long)lane);
+            WriteShort(writer, from.Revision);
+            WriteShort(writer, from.Position);
+        }
+    }
+
+    private static ImmutableArray<ParkedLane> ReadParked(ref SpanReader reader)
+    {
+        var lanes = ImmutableArray.CreateBuilder<ParkedLane>();
+        for (var left = ReadShort(ref reader); left > 0; left--)
+        {
+            var lane = (ulong)reader.I64("lane");
+            lanes.Add(new ParkedLane(lane, new EventPlace(ReadShort(ref reader), ReadShort(ref reader))));
+        }
+
+        return lanes.ToImmutable();
     }
 
     private static ImmutableArray<OpenEvent> ReadOpen(ref SpanReader reader)

@@ -109,7 +109,8 @@ public sealed class DescribedAnswerTests
         node.Services.Subscriptions.Pusher = new Subscriptions.TestPusher();
         await CheckAsync(
             node, new("201", "PUT", "/v1/subscriptions/p", """{"prefix":"p","push":{"url":"https://a.example"}}"""));
-        await CheckAsync(node, new("201", "PUT", Path, """{"retries":[]}"""));
+        node.Consensus.StateVersion = RaftCluster.StateMachine.EntryFormats.OfSubscriptionInfo;
+        await CheckAsync(node, new("201", "PUT", Path, """{"retries":[],"owner":"app"}"""));
         await node.PutAsync($"%ff?lease={long.MaxValue}", "1");
         await node.PutAsync("b", "1");
         await node.PutAsync("b", "2");

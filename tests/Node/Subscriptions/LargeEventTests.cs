@@ -1,4 +1,4 @@
-using RaftCluster.Node.Connections;
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Subscriptions;
 using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
@@ -65,20 +65,20 @@ public sealed class LargeEventTests
     public async Task Long_event_waits_for_memory_while_short_ones_go_on()
     {
         await using var node = await TestNode.LeaderAsync();
-        var room = node.Services.Subscriptions.Services.Room;
+        using var others = node.Services.Budgets.SubscriptionEvents.Open();
         await node.SubscribeAsync();
         await node.PutAsync("a", "1");
         await node.PutAsync("b", Long);
-        Assert.True(room.TryTake(room.Most));
+        others.Resize(others.Pool.Maximum);
 
         Assert.Equal(["insert a"], (await node.TakeAsync()).Shown);
         await node.TakesNothingAsync();
         var waiting = node.TakeAsync();
-        room.Return(room.Most);
+        others.Dispose();
 
         var taken = Assert.Single((await waiting).Events);
         Assert.Equal(("1", Long), (taken.Text("attempt"), taken.GetProperty("after").Text("value")));
-        await TakeAllAsync(room);
+        await TakeAllAsync(others);
     }
 
     [Fact]
@@ -86,11 +86,13 @@ public sealed class LargeEventTests
     {
         var (pusher, cancellation) = (new TestPusher(), TestContext.Current.CancellationToken);
         await using var node = await TestNode.LeaderAsync();
-        var room = node.Services.Subscriptions.Services.Room;
+        using var others = node.Services.Budgets.SubscriptionEvents.Open();
         node.Services.Subscriptions.Pusher = pusher;
         await node.SubscribeAsync(Push);
         var deliveries = await pusher.NextAsync();
-        Assert.True(room.TryTake(room.Most - 1));
+
+        // Enough to render one such event, which may grow sixfold and is in memory twice, but not a second one.
+        others.Resize(others.Pool.Available - others.Pool.KeptForSmall - (9 << 20));
         await node.PutAsync("a", Long);
         await node.PutAsync("b", Long);
         var first = await deliveries.NextAsync(cancellation).AsTask().WaitAsync(Patience, cancellation);
@@ -108,16 +110,14 @@ public sealed class LargeEventTests
     {
         var (pusher, cancellation) = (new TestPusher(), TestContext.Current.CancellationToken);
         await using var node = await TestNode.LeaderAsync();
-        var room = node.Services.Subscriptions.Services.Room;
         node.Services.Subscriptions.Pusher = pusher;
         await node.ExpectAsync(201, "PUT", "/v1/subscriptions/hangs", Push);
         await node.SubscribeAsync();
         var deliveries = await pusher.NextAsync();
-        Assert.True(room.TryTake(room.Most - (3 << 20)));
-        await node.PutAsync("a", new string('a', 1_000_000));
-        await node.PutAsync("b", new string('b', 1_000_000));
-        await node.ExpectAsync(200, "GET", "/v1/subscriptions/hangs");
+        await node.PutAsync("a", new string('a', 100_000));
+        await node.PutAsync("b", new string('b', 100_000));
         var first = await deliveries.NextAsync(cancellation).AsTask().WaitAsync(Patience, cancellation);
+        first.Memory.Resize(first.Memory.Pool.Available / 2);
 
         var second = deliveries.NextAsync(cancellation).AsTask();
         Assert.Equal(["insert a", "insert b"], (await node.DrainAsync(2)).Select(TestWorker.Show));
@@ -137,7 +137,8 @@ public sealed class LargeEventTests
         await leader.SubscribeAsync("{\"claimFor\":\"1h\"}");
         await leader.PutAsync("a", Long);
         // Without memory the take uses up a claim's number before it waits, which shows that it has arrived.
-        Assert.True(keeper.Services.Room.TryTake(keeper.Services.Room.Most));
+        using var others = leader.Services.Budgets.SubscriptionEvents.Open();
+        others.Resize(others.Pool.Maximum);
         using var leaves = new CancellationTokenSource();
         var waiting = follower.Http.PostAsync(
             new Uri($"{TestWorker.Path}/take?wait=10m", UriKind.Relative), content: null, leaves.Token);
@@ -149,7 +150,7 @@ public sealed class LargeEventTests
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting);
         await Eventually.HoldsAsync("the end of the take", Patience, async () =>
             (await leader.GetAsync("/metrics")).Text.Contains(TakeThatLeft, StringComparison.Ordinal));
-        keeper.Services.Room.Return(keeper.Services.Room.Most);
+        others.Dispose();
         Assert.Equal("1", Assert.Single((await leader.TakeAsync()).Events).Text("attempt"));
     }
 
@@ -157,27 +158,30 @@ public sealed class LargeEventTests
     public async Task Long_dead_letter_needs_memory_and_comes_back_whole()
     {
         await using var node = await TestNode.LeaderAsync();
-        var room = node.Services.Subscriptions.Services.Room;
+        using var others = node.Services.Budgets.SubscriptionEvents.Open();
         await node.SubscribeAsync("""{"retries":[]}""");
         await node.PutAsync("a", Long);
         await node.FailAsync(await node.TakeAsync());
         await Eventually.HoldsAsync("a letter", Patience, async () => (await node.StatusAsync()).Text("dead") == "1");
 
-        await TakeAllAsync(room);
+        await TakeAllAsync(others);
         await node.ExpectAsync(503, "GET", $"{TestWorker.Path}/dead");
-        room.Return(room.Most);
+        others.Dispose();
         var listed = (await node.ExpectAsync(200, "GET", $"{TestWorker.Path}/dead")).Json.GetProperty("items")[0];
         await node.ExpectAsync(200, "POST", $"{TestWorker.Path}/replay", """{"dead":true}""");
 
         Assert.All(
             [listed.GetProperty("event"), .. await node.DrainAsync(1)],
             one => Assert.Equal(Long, one.GetProperty("after").Text("value")));
-        await TakeAllAsync(room);
+        await TakeAllAsync(others);
     }
 
-    /// <summary>Succeeds only when every event has given its room back.</summary>
-    private static Task TakeAllAsync(AnswerRoom room) =>
-        Eventually.HoldsAsync("an empty room", Patience, () => Task.FromResult(room.TryTake(room.Most)));
+    /// <summary>Waits until every event has given its memory back, and then takes all of it.</summary>
+    private static async Task TakeAllAsync(Reservation others)
+    {
+        await Eventually.HoldsAsync("an empty pool", Patience, () => Task.FromResult(others.Pool.Used == 0));
+        others.Resize(others.Pool.Maximum);
+    }
 
     private sealed class FailsOnce(IPusher then) : IPusher
     {

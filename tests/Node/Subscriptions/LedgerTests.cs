@@ -77,7 +77,7 @@ public sealed class LedgerTests
     public void Short_retry_after_does_not_end_an_event_before_its_schedule_would()
     {
         var ledger = Filled(new() { Push = _push, Retries = [TimeSpan.FromSeconds(20), TimeSpan.FromSeconds(40)] }, 1);
-        var busy = new DeliveryOutcome.Failed("status 429", TimeSpan.FromSeconds(1));
+        var busy = new DeliveryOutcome.Failed("status 500", TimeSpan.FromSeconds(1)) { Status = 500 };
         for (var second = 0; second <= 60; second++)
         {
             Assert.True(ledger.HasReady);
@@ -85,7 +85,59 @@ public sealed class LedgerTests
             Pass(ledger, 1);
         }
 
-        Assert.Equal(61, Assert.Single(ledger.Dying).Attempts);
+        Assert.Equal((1, 61), (ledger.Dying.Count(), ledger.Failed));
+    }
+
+    [Theory]
+    [InlineData(429)]
+    [InlineData(500)]
+    [InlineData(503)]
+    public void Retry_after_leaves_the_whole_schedule_to_other_failures(int status)
+    {
+        var ledger = Filled(new() { Push = _push }, 1);
+        for (var attempt = 0; attempt < 20; attempt++)
+        {
+            ledger.Report(ledger.Claim(1).Claim, Refusal(status, seconds: 1));
+            Pass(ledger, 4);
+        }
+
+        ledger.Report(ledger.Claim(1).Claim, Refusal(502));
+        Pass(ledger, 6);
+
+        Assert.Equal((21, 1), (ledger.Failed, Assert.Single(ledger.Claim(1).Events).Attempts));
+    }
+
+    [Theory]
+    [InlineData(60)]
+    [InlineData(null)]
+    public void Rate_limit_pauses_all_keys_and_keeps_the_batch_whole(int? seconds)
+    {
+        var ledger = Filled(new() { Push = _push, Retries = [] }, 1, 1, 2, 3);
+
+        ledger.Report(ledger.Claim(3).Claim, Refusal(429, seconds));
+
+        Pass(ledger, (seconds ?? 1) - 0.1);
+        Assert.False(ledger.HasReady);
+        Pass(ledger, 0.2);
+        Assert.Equal(4, ledger.Claim(10).Events.Count);
+        Assert.Empty(ledger.Dying);
+    }
+
+    [Fact]
+    public void Key_that_alone_meets_a_rate_limit_lets_the_others_pass()
+    {
+        var ledger = Filled(new() { Push = _push }, 1, 2, 3);
+        for (var step = 0; step < 50; step++)
+        {
+            if (ledger.Claim(1) is (var claim, [var only]))
+            {
+                ledger.Report(claim, only.Place.Revision == 1 ? Refusal(429, 1) : new DeliveryOutcome.Delivered());
+            }
+
+            Pass(ledger, 0.1);
+        }
+
+        Assert.Equal(2, ledger.Delivered);
     }
 
     [Fact]
@@ -106,7 +158,7 @@ public sealed class LedgerTests
 
     [Theory]
     [InlineData(10, EventWindow.MostEvents)]
-    [InlineData(1 << 20, 4)]
+    [InlineData(1 << 20, 8)]
     public void Window_is_full_by_events_or_by_bytes(int keyLength, int most)
     {
         var window = Filled(new()).Window;
@@ -155,6 +207,9 @@ public sealed class LedgerTests
         Assert.All(done.GroupBy(revision => lanes[revision - 1]), lane => Assert.Equal(lane.Order(), lane));
         Assert.Equal(lanes.Length + 1, ledger.Window.Next);
     }
+
+    private static DeliveryOutcome.Failed Refusal(int status, int? seconds = null) =>
+        new($"status {status}", seconds * TimeSpan.FromSeconds(1)) { Status = status };
 
     private Ledger Filled(SubscriptionDefinition definition, params ulong[] lanes) =>
         Filled(definition, new SubscriptionProgress(1, new EventPlace(1, 0)), lanes);

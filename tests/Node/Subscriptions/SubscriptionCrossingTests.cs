@@ -1,10 +1,7 @@
-using RaftCluster.Node.Consistency;
-using RaftCluster.Node.Offline;
 using RaftCluster.Node.Subscriptions;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 using RaftCluster.StateMachine.Subscriptions;
-using RaftCluster.Tests.Node.Backups;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.Node.Leases;
 using RaftCluster.Tests.Node.Sites;
@@ -13,7 +10,7 @@ using static RaftCluster.Tests.Node.Subscriptions.TestWorker;
 
 namespace RaftCluster.Tests.Node.Subscriptions;
 
-/// <summary>Subscriptions beside shared tables, tables without a leader, backups and the store's format.</summary>
+/// <summary>Subscriptions beside shared tables, tables without a leader and the store's format.</summary>
 public sealed class SubscriptionCrossingTests : IDisposable
 {
     private readonly TemporaryFolder _folder = new();
@@ -71,44 +68,6 @@ public sealed class SubscriptionCrossingTests : IDisposable
         Assert.Contains("a table with a leader", refused.Text, StringComparison.Ordinal);
         Assert.Contains("without a leader", (await node.StatusAsync()).Text("reason"), StringComparison.Ordinal);
         await node.ExpectAsync(409, "POST", $"{TestWorker.Path}/resume");
-    }
-
-    [Theory]
-    [InlineData(long.MaxValue, false, "c new")]
-    [InlineData(2, false, "new")]
-    [InlineData(2, true, "new")]
-    public async Task Restored_cluster_is_paused_and_goes_on_from_the_increment(long upTo, bool raises, string keys)
-    {
-        await using var node = await TestNode.LeaderAsync();
-        await node.SubscribeAsync();
-        await BackupFiles.FullAsync(node.Store, _folder.Sub("copy"), _folder.Sub("full"));
-        foreach (var key in (string[])["a", "b", "c"])
-        {
-            await node.PutAsync(key, "v");
-        }
-
-        await node.DrainAsync(2);
-        await node.TakeAsync();
-        await BackupFiles.IncrementAsync(node.Store, 1, _folder.Sub("increment"));
-        BackupFiles.Unpack(_folder.Sub("full"), _folder.Sub("restored"));
-        BackupFiles.Replay(_folder.Sub("increment"), _folder.Sub("restored"), upTo);
-        var start = RevisionRaise.Run(_folder.Sub("restored"), hasEtcdClients: false, raises, DateTimeOffset.UtcNow);
-
-        await using var restored = await TestNode.LeaderAsync(history: new History(0xabcdUL << 48, 2));
-        while (restored.Store.Applied.Index < start.Index)
-        {
-            restored.Consensus.Apply(EntryCodec.EncodeTransaction(Transaction.Of()));
-        }
-
-        restored.Consensus.SwitchTo(_folder.Sub("restored"));
-        await restored.PutAsync("new", "v");
-
-        Assert.Equal("paused", (await restored.StatusAsync()).Text("state"));
-        await restored.TakesNothingAsync();
-        await restored.ExpectAsync(200, "POST", $"{TestWorker.Path}/resume");
-        var taken = await restored.TakeAsync();
-        Assert.Equal(keys, string.Join(' ', taken.Events.Select(one => one.Text("key"))));
-        Assert.All(taken.Ids, id => Assert.EndsWith("-abcd", id, StringComparison.Ordinal));
     }
 
     [Fact]

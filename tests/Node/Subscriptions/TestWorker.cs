@@ -1,4 +1,5 @@
 using System.Text.Json;
+using RaftCluster.Node.Subscriptions;
 using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Node.Subscriptions;
@@ -17,8 +18,46 @@ internal static class TestWorker
         return answer;
     }
 
-    public static Task<Answer> SubscribeAsync(this TestNode node, string definition = "{}") =>
-        node.ExpectAsync(201, "PUT", Path, definition);
+    public static Task<Answer> SubscribeAsync(this TestNode node, string definition = "{}")
+    {
+        node.DateChanges();
+        return node.ExpectAsync(201, "PUT", Path, definition);
+    }
+
+    /// <summary>
+    /// Gives changes the cluster's time. By default they are from 1970, and so older than every hold.
+    /// </summary>
+    public static void DateChanges(this TestNode node)
+    {
+        if (node.Consensus.EntryTime() == 1)
+        {
+            node.Consensus.EntryTime = () => node.Consensus.Clock.GetUtcNow().ToUnixTimeMilliseconds() * 1000;
+        }
+    }
+
+    /// <summary>Waits until a member of the status has a value.</summary>
+    public static Task AwaitStatusAsync(this TestNode node, string member, string value) =>
+        EndToEnd.Cluster.Eventually.HoldsAsync(
+            $"a status whose {member} is {value}",
+            TimeSpan.FromMinutes(1),
+            async () => (await node.StatusAsync()).Text(member) == value);
+
+    /// <summary>Waits for the events of a push's next request.</summary>
+    public static async ValueTask<Delivery> NextAsync(this IDeliveries deliveries, CancellationToken cancellation)
+    {
+        while (true)
+        {
+            if (deliveries.TryNext() is { } delivery)
+            {
+                return delivery;
+            }
+
+            if (!await deliveries.WaitForNextAsync(cancellation))
+            {
+                throw new OperationCanceledException(cancellation);
+            }
+        }
+    }
 
     public static async Task<JsonElement> StatusAsync(this TestNode node) =>
         (await node.ExpectAsync(200, "GET", Path)).Json;

@@ -22,7 +22,7 @@ public sealed class WorkerTests
 
         var one = Assert.Single(taken.Events);
         Assert.Equal(
-            ($"{revision}-0-1122", "insert jobs/a", "30s"), (one.Text("id"), Show(one), taken.Json.Text("until")));
+            ($"{revision}-0-0000", "insert jobs/a", "30s"), (one.Text("id"), Show(one), taken.Json.Text("until")));
         Assert.Equal(("", "2"), (one.Text("before"), one.GetProperty("after").Text("value")));
         await node.TakesNothingAsync();
         await node.SettleAsync(taken);
@@ -156,7 +156,7 @@ public sealed class WorkerTests
         // A range's position counts the row before the prefix too.
         var (op, offset) = isDelete ? ("delete", 1) : ("snapshot", 0);
         Assert.Equal(
-            Enumerable.Range(0, Rows).Select(at => $"{op} k/b{at:D4} {revision}-{at + offset}-1122"),
+            Enumerable.Range(0, Rows).Select(at => $"{op} k/b{at:D4} {revision}-{at + offset}-0000"),
             events.Select(one => $"{Show(one)} {one.Text("id")}").Order(StringComparer.Ordinal));
         await follower.TakesNothingAsync();
     }
@@ -186,7 +186,7 @@ public sealed class WorkerTests
 
         await RefusedAsync(409, $$"""{"claim":9,"done":["{{one.Ids[0]}}"]}""", "never given claim 9");
         await RefusedAsync(409, $$"""{"claim":1,"done":["{{one.Ids[0]}}","{{other.Ids[0]}}"]}""", "does not hold");
-        await RefusedAsync(409, """{"claim":1,"done":["99-0-1122"]}""", "does not hold");
+        await RefusedAsync(409, """{"claim":1,"done":["99-0-0000"]}""", "does not hold");
         await RefusedAsync(400, """{"claim":1,"done":["2-0-ffff"]}""", "before a restore");
         await node.ExpectAsync(
             200, "POST", $"{TestWorker.Path}/settle", $$"""{"claim":1,"release":["{{one.Ids[0]}}"]}""");

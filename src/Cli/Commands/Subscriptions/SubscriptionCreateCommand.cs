@@ -41,6 +41,7 @@ internal static class SubscriptionCreateCommand
         ("--claim-for", "time", "claimFor", Shape.Text, "How long a worker's claim lasts (default: 30s)."),
         ("--retries", "times", "retries", Shape.Words, "The pauses between attempts, as 1s,1m,1h."),
         ("--on-failure", "what", "onFailure", Shape.Text, "After the last attempt: dead (default), or stop the key."),
+        ("--owner", "token", "owner", Shape.Text, "The token that may use it although it only reads (default: yours)."),
         ("--url", "url", "push.url", Shape.Text, "Pushes the events to this webhook. Without it, workers take them."),
         ("--header", "header", "push.headers", Shape.Headers,
             "A header of each push, as 'X-Shop: 7'. May be repeated."),
@@ -57,11 +58,15 @@ internal static class SubscriptionCreateCommand
             Description = "The definition as JSON, a file with it, or - for standard input. Options add to it.",
             Arity = ArgumentArity.ZeroOrOne,
         };
+        var change = new Option<bool>("--or-change")
+        {
+            Description = "Changes a subscription that exists: the stated options, or with a definition all of it.",
+        };
         var command = new Command(
             "create",
-            "Makes a subscription, or replaces its definition. Prints a new webhook's signing secret, this once.")
+            "Makes a subscription. Prints a new webhook's signing secret, this once. It is safe to repeat.")
         {
-            file,
+            file, change,
         };
         var options = Array.ConvertAll(_options, line =>
         {
@@ -89,6 +94,25 @@ internal static class SubscriptionCreateCommand
                 {
                     string[] words = [.. given.Tokens.Select(static token => token.Value)];
                     Set(definition, line.Member, ValueOf(line.Option, line.Shape, words));
+                }
+            }
+
+            if (await subscription.GetAsync(context.Cancellation) is { } status)
+            {
+                var stored = JsonNode.Parse(status.Json)!["definition"]!.AsObject();
+                var changed = DefinitionJson.Differences(stored, definition);
+                if (changed.Count > 0 && !context.Parsed.GetValue(change))
+                {
+                    return context.Fail(
+                        ExitCodes.PreconditionFailed,
+                        "precondition-failed",
+                        $"subscription '{status.Name}' is there already, and differs in {string.Join(", ", changed)}",
+                        "Add --or-change to change it. That keeps what the options do not state.");
+                }
+
+                if (context.Parsed.GetValue(file) is null)
+                {
+                    definition = DefinitionJson.Merge(stored, definition);
                 }
             }
 

@@ -54,9 +54,11 @@ internal static class SubscriptionText
             ("state", StateOf(status) + (status.Reason is { } reason ? $": {reason}" : "")),
             ("rows", RowsOf(status.Definition)),
             ("to", status.Definition.Push?.Url.OriginalString ?? "workers"),
+            ("owner", status.Owner),
             ("next", $"revision {status.Next}"),
             ("lag", $"{status.Lag.Revisions} revisions, {Time(status.Lag.Seconds)}"),
             ("events", $"{status.Open} open, {status.Claimed} claimed, {status.Retrying} retrying, {status.Dead} dead"),
+            ("dead letters", status.DeadBytes > 0 ? $"{status.DeadBytes} bytes" : null),
             ("attempts", status.Attempts is { } count
                 ? $"{count.Delivered} delivered, {count.Failed} failed under this leader"
                 : null),

@@ -7,18 +7,43 @@ namespace RaftCluster.Node.Api;
 internal static class SubscriptionChecks
 {
     /// <summary>
-    /// Whether a caller may use a subscription: it must read all that it covers, and a push needs admin.
+    /// Whether a caller may see a subscription: it must read all that it covers, and a push needs admin.
     /// </summary>
     public static Problem? Authorize(Caller? caller, SubscriptionDefinition definition) => caller is null
         ? null
         : caller.Require(definition.Push is null ? Right.Read : Right.Admin)
             ?? RequestAccess.OfFeed(caller.AsReader(), definition.Table, definition.PrefixBytes());
 
+    /// <summary>
+    /// Whether a caller that may see a subscription may also take its events, or change it. Both can end work that
+    /// others rely on, so they need its owner, or a token that could delete the rows as well.
+    /// </summary>
+    public static Problem? AuthorizeUse(
+        Caller? caller, string name, SubscriptionDefinition definition, SubscriptionOwner owner)
+    {
+        if (caller is null || owner.Token is null || owner.Token == caller.Name || MayWrite(caller, definition))
+        {
+            return null;
+        }
+
+        return new Problem(
+            ProblemCode.Forbidden,
+            $"subscription '{name}' belongs to the token '{owner.Token}', and '{caller.Name}' may not write its rows: "
+            + $"an administrator can hand it over with 'raftctl subscription create {name} --or-change --owner "
+            + $"{caller.Name}'");
+    }
+
+    /// <summary>Whether a caller may write all rows that a subscription covers.</summary>
+    public static bool MayWrite(Caller? caller, SubscriptionDefinition definition) => caller is null
+        || (caller.Require(Right.Write) is null
+            && RequestAccess.OfFeed(caller, definition.Table, definition.PrefixBytes()) is null);
+
     public static Problem Absent(string name) => new(ProblemCode.Absent, $"there is no subscription '{name}'", "name");
 
     public static Problem Lost(SubscriptionStatus status) => new(
         ProblemCode.Compacted,
-        $"subscription '{status.Name}' is lost: {status.Reason}; replay it from 0 for all rows, or from \"now\"")
+        $"subscription '{status.Name}' is lost: {status.Reason}; replay it from 0 for all rows, from a revision, or "
+        + "from \"now\"")
     {
         OldestRevision = status.Missed?.To,
     };

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Text;
 using System.Text.Json;
 using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Subscriptions;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
@@ -20,6 +21,9 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
     public const int MostRetries = 100;
 
     private static readonly TimeSpan _second = TimeSpan.FromSeconds(1);
+
+    /// <summary>The token that is to own it; null for its maker, or for the present owner.</summary>
+    public string? Owner { get; init; }
 
     /// <summary>Reads a definition.</summary>
     /// <returns>What is wrong with it; null when nothing is.</returns>
@@ -49,7 +53,15 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
             Format = (EventFormat)Choice(reader, "format", SubscriptionDefinition.Formats),
             Push = push?.Target,
         };
-        input = new SubscriptionInput(definition, reader.Whole("from", 0, Operation.Compact.HighestRaise), push);
+        input = new SubscriptionInput(definition, reader.Whole("from", 0, Operation.Compact.HighestRaise), push)
+        {
+            Owner = reader.Text("owner"),
+        };
+        if (input.Owner is { } owner && !NodeName.IsValid(owner))
+        {
+            reader.Fail("owner", $"is no name of a token: {NodeName.Form}");
+        }
+
         reader.End();
         return reader.Fault ?? Check(definition);
     }
@@ -112,26 +124,6 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
         }
 
         return [];
-    }
-
-    /// <summary>Checks the columns that it names against its table.</summary>
-    public Fault? CheckColumns(TableDefinition table)
-    {
-        if (RowFilter.Bind(Definition.Where.Select(Where.Parse)!, table, out _) is { } unfit)
-        {
-            return new Fault("where", $"names {unfit.Place}, which {unfit.Detail}");
-        }
-
-        var named = Definition.Changed.Select(static column => (Member: "changed", Column: (string?)column));
-        foreach (var (member, column) in named.Append(("by", Definition.By)))
-        {
-            if (column is not null && !table.IsFree && table.PlaceOf(column) < 0)
-            {
-                return new Fault(member, $"names {column}, which {table.Unknown(column).Detail}");
-            }
-        }
-
-        return null;
     }
 
     private static Fault? Check(SubscriptionDefinition stated)

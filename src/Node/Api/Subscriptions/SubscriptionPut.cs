@@ -1,3 +1,4 @@
+using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Subscriptions;
 using RaftCluster.StateMachine;
 
@@ -19,7 +20,11 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
         var stated = input.Definition;
         var isMoved = found is not null
             && (found.Definition.Table, found.Definition.Prefix) != (stated.Table, stated.Prefix);
-        var refusal = CheckTable(request.Node, rows) ?? (found is null ? CheckNew(rows) : null);
+        var storedOwner = found is null ? null : SubscriptionOwner.Read(rows, Name);
+        var refusal = CheckTable(request.Node, rows)
+            ?? CheckHold(request.Caller, found)
+            ?? CheckOwner(request, storedOwner)
+            ?? (found is null ? CheckNew(rows) : null);
         if ((refusal ?? (isMoved ? CheckMove(rows) : null)) is { } problem)
         {
             return problem;
@@ -32,21 +37,28 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
         }
 
         var json = stated.ToJson();
-        if (found is not null && found.Row.Value.Span.SequenceEqual(json)
+        var owner = NewOwner(request, storedOwner);
+        if (found is not null && owner is null && found.Row.Value.Span.SequenceEqual(json)
             && secrets.AsSpan().SequenceEqual(stored?.ToArray()))
         {
             return null;
         }
 
         operations.AddRange(Define(json), Save(ProgressPart.Secrets, secrets));
+        if (owner is not null)
+        {
+            operations.Add(owner.Write(Name));
+        }
+
         if (found is null)
         {
-            operations.Add(Begin(request, input.From, before: null));
+            operations.AddRange(Begin(request, input.From, before: null));
         }
-        else if (isMoved && found.ReadProgress(rows) is var progress && progress.Next == progress.RowsAt)
+        else if (isMoved && found.ReadProgress(rows) is var progress && progress.RowsAt > 0
+            && progress.Next == progress.RowsAt)
         {
             // The positions of rows count within the table and the prefix.
-            operations.Add(Begin(request, from: 0, progress));
+            operations.AddRange(Begin(request, from: 0, progress));
         }
 
         return null;
@@ -66,8 +78,54 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
                 "table",
                 $"{name} has no leader, so it has no change log: subscribe to a table with a leader, or read its rows "
                 + $"at /v1/tables/{name}/rows; nothing was done"),
-            var table => input.CheckColumns(table.Definition) is { } fault ? Refusals.OfInput(fault) : null,
+            var table => input.Definition.CheckColumns(table.Definition) is { } fault
+                ? Refusals.OfInput(fault)
+                : null,
         };
+    }
+
+    /// <summary>Held history keeps the old versions of all rows on every disk, and no quota counts those.</summary>
+    private Problem? CheckHold(Caller? caller, SubscriptionRow? found)
+    {
+        var (hold, maximum) = (input.Definition.Hold, SubscriptionDefinition.DefaultHold);
+        var isLonger = hold > maximum && (found is null || hold > found.Definition.Hold);
+        return !isLonger || SubscriptionChecks.MayWrite(caller, input.Definition)
+            ? null
+            : new Problem(
+                ProblemCode.Forbidden,
+                $"a hold of more than {Duration.Format(maximum)} needs a token that may write the subscription's rows",
+                "hold");
+    }
+
+    private Problem? CheckOwner(RequestContext request, SubscriptionOwner? stored)
+    {
+        if (input.Owner is not { } stated || stated == stored?.Token)
+        {
+            return null;
+        }
+
+        if (!StoresInfo(request))
+        {
+            const string Detail = "subscriptions have owners once 'raftctl upgrade finish' has run; nothing was done";
+            return new Problem(ProblemCode.NotSupported, Detail, "owner");
+        }
+
+        // Otherwise a token could take over another's subscription, or spread its dead letters over many quotas.
+        return stored is null && stated == request.Caller?.Name ? null : request.Caller?.Require(Right.Admin);
+    }
+
+    /// <summary>The owner that is to be stored; null when the stored one stays.</summary>
+    private SubscriptionOwner? NewOwner(RequestContext request, SubscriptionOwner? stored)
+    {
+        var isUnchanged = stored is not null && (input.Owner ?? stored.Token) == stored.Token;
+        if (isUnchanged || !StoresInfo(request))
+        {
+            return null;
+        }
+
+        var token = input.Owner ?? request.Caller?.Name;
+        var isAdmin = request.Caller is { Right: Right.Admin } admin && admin.Name == token;
+        return new SubscriptionOwner(token, HasQuota: token is not null && !isAdmin, stored?.HasOwnIds ?? true);
     }
 
     private Problem? CheckNew(IRowReader rows) =>
@@ -105,7 +163,7 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
         }
 
         ShownKey = push.Key is null && stored is null ? PushSecrets.NewKey() : null;
-        var keys = stored?.With(push.Key ?? stored.Key, node.Time.GetUtcNow())
+        var keys = stored?.With(push.Key ?? stored.Key, node.Time.GetUtcNow(), node.Consensus.StateVersion)
             ?? new PushSecrets(push.Key ?? ShownKey!, FormerKey: null, default, []);
         secrets = (keys with { Headers = headers }).ToArray();
         return null;

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Subscriptions;
 using RaftCluster.StateMachine.Subscriptions;
 
@@ -12,7 +13,7 @@ internal static class SubscriptionRequests
     /// <summary>The most dead letters of a page.</summary>
     public const int MostLetters = 1000;
 
-    /// <summary>Lists the subscriptions that the caller may use.</summary>
+    /// <summary>Lists the subscriptions that the caller may see.</summary>
     public static ValueTask ListAsync(RequestContext request) => LeaderPath.RunAsync(request, async (_, cancellation) =>
     {
         var keeper = request.Node.Subscriptions;
@@ -29,8 +30,12 @@ internal static class SubscriptionRequests
         return request.IsFresh ? new Result.SubscriptionsListed([.. items]) : null;
     });
 
-    public static ValueTask ShowAsync(RequestContext request, string name) =>
-        RunAsync(request, name, async (found, cancellation) => await StatusAsync(found, cancellation), proves: true);
+    public static ValueTask ShowAsync(RequestContext request, string name) => RunAsync(
+        request,
+        name,
+        async (found, cancellation) => await StatusAsync(found, cancellation),
+        proves: true,
+        isReadOnly: true);
 
     public static ValueTask PauseAsync(RequestContext request, string name) => RunAsync(
         request,
@@ -70,8 +75,12 @@ internal static class SubscriptionRequests
         RunAsync(
             request,
             name,
-            async (found, cancellation) =>
-                await found.ReplayLettersAsync(cancellation) ? await SaveAsync(request, found, cancellation) : null,
+            async (found, cancellation) => await found.ReplayLettersAsync(cancellation) switch
+            {
+                true => await SaveAsync(request, found, cancellation),
+                false => Overloaded("the unfinished events of all subscriptions take the memory for a replay"),
+                null => null,
+            },
             body);
 
     public static ValueTask DiscardLettersAsync(RequestContext request, string name) => RunAsync(
@@ -84,20 +93,25 @@ internal static class SubscriptionRequests
         });
 
     /// <summary>Lists a page of dead letters.</summary>
-    public static async ValueTask ListLettersAsync(RequestContext request, string name, EventPlace from, int most)
+    public static async ValueTask ListLettersAsync(RequestContext request, string name, string? after, int most)
     {
-        EventShare? share = null;
+        Reservation? memory = null;
         try
         {
-            await RunAsync(request, name, (found, _) => new(Read(found)), proves: true);
+            await RunAsync(request, name, (found, _) => new(Read(found)), proves: true, isReadOnly: true);
         }
         finally
         {
-            share?.Dispose();
+            memory?.Dispose();
         }
 
-        Result Read(Subscription found) =>
-            ReadLetters(request.Node, name, from, most, share ??= new EventShare(found.LetterPages));
+        Result Read(Subscription found)
+        {
+            var from = default(EventPlace);
+            return after is not null && found.Ids.Read(after, out from) is { } wrong
+                ? new Result.Refused(Problem.Malformed("after", $"after {wrong}"))
+                : ReadLetters(request.Node, found, from.Next, most, memory ??= found.ReserveForLetters());
+        }
     }
 
     /// <summary>Has the leader find a subscription, check the caller's rights in it, and take a step.</summary>
@@ -106,12 +120,14 @@ internal static class SubscriptionRequests
     /// <param name="step">What is done with it.</param>
     /// <param name="body">The request's body, for the leader.</param>
     /// <param name="proves">Whether the leader proves first that it leads. A step that saves proves it by that.</param>
+    /// <param name="isReadOnly">Whether the step only shows it, which every reader of its rows may.</param>
     public static ValueTask RunAsync(
         RequestContext request,
         string name,
         SubscriptionStep step,
         ReadOnlyMemory<byte> body = default,
-        bool proves = false)
+        bool proves = false,
+        bool isReadOnly = false)
     {
         var keeper = request.Node.Subscriptions;
         return LeaderPath.RunAsync(request, DecideAsync, body);
@@ -123,9 +139,7 @@ internal static class SubscriptionRequests
                 return null;
             }
 
-            var refusal = found is null
-                ? SubscriptionChecks.Absent(name)
-                : SubscriptionChecks.Authorize(asked.Caller, found.Definition);
+            var refusal = found is null ? SubscriptionChecks.Absent(name) : Authorize(asked.Caller, found, isReadOnly);
             var result = refusal is null ? await step(found!, cancellation) : new Result.Refused(refusal);
             // A deposed leader must refuse nothing for what it has not heard of.
             var needsProof = result is Result.Refused && !proves;
@@ -133,6 +147,14 @@ internal static class SubscriptionRequests
             return !needsProof || await keeper.LeadsAsync(proves: true, cancellation) ? result : null;
         }
     }
+
+    /// <summary>Checks a caller's rights in a subscription.</summary>
+    public static Problem? Authorize(Caller? caller, Subscription found, bool isReadOnly) =>
+        SubscriptionChecks.Authorize(caller, found.Definition)
+        ?? (isReadOnly ? null : SubscriptionChecks.AuthorizeUse(caller, found.Name, found.Definition, found.Owner));
+
+    private static Result.Refused Overloaded(string detail) =>
+        new(new Problem(ProblemCode.Overloaded, detail) { Retryable = true });
 
     /// <summary>The position that is shown is saved, so that no election sets it back.</summary>
     private static async ValueTask<Result.SubscriptionFound?> StatusAsync(
@@ -150,28 +172,25 @@ internal static class SubscriptionRequests
         return await StatusAsync(subscription, cancellation);
     }
 
-    private static Result ReadLetters(NodeServices node, string name, EventPlace from, int most, EventShare share)
+    private static Result ReadLetters(
+        NodeServices node, Subscription found, EventPlace from, int most, Reservation memory)
     {
-        var ids = node.Subscriptions.Services.Ids;
+        var (name, ids) = (found.Name, found.Ids);
         using var rows = node.Store.Read();
-        using var renderer = new EventRenderer(name, ids, rows, share);
+        using var renderer = new EventRenderer(name, ids, rows, node.Definitions, memory);
         var items = new List<(string Id, DeadLetter Letter, byte[] Event)>();
         foreach (var letter in DeadLetters.Read(rows, name, from))
         {
-            var isFull = items.Count == most || share.Bytes >= Subscription.BatchBytes;
+            var isFull = items.Count == most || renderer.Bytes >= Subscription.BatchBytes;
             if (!isFull && renderer.Render(letter) is { } json)
             {
                 items.Add((ids.Of(letter.Place()), letter, json));
             }
-            else if (isFull || share.IsDenied)
+            else if (isFull || renderer.Denied > 0)
             {
                 return items.Count > 0
                     ? new Result.LettersListed(items, Next: items[^1].Id)
-                    : new Result.Refused(
-                        new(ProblemCode.Overloaded, "events on their way take all the memory for them")
-                        {
-                            Retryable = true,
-                        });
+                    : Overloaded("events on their way take all the memory for them");
             }
         }
 

@@ -32,9 +32,18 @@ internal abstract class SubscriptionWrite(string name) : Write
         List<Operation> operations = [];
         ShownKey = null;
         var refusal = found is null ? null : SubscriptionChecks.Authorize(request.Caller, found.Definition);
-        if ((refusal ?? Decide(request, rows, found, operations)) is { } problem)
+        refusal ??= Decide(request, rows, found, operations);
+
+        // Whoever may see it may send its definition again unchanged, as programs do when they start.
+        if (found is not null && operations.Count > 0)
         {
-            return Plan.Refuse(problem);
+            var owner = SubscriptionOwner.Read(rows, name);
+            refusal ??= SubscriptionChecks.AuthorizeUse(request.Caller, name, found.Definition, owner);
+        }
+
+        if (refusal is not null)
+        {
+            return Plan.Refuse(refusal);
         }
 
         // If the row has changed meanwhile, the progress operation fails, and the write is prepared anew.
@@ -76,17 +85,26 @@ internal abstract class SubscriptionWrite(string name) : Write
     protected Operation Save(ProgressPart part, byte[]? content) =>
         new Operation.SaveProgress(name, part, content, Definition: Operation.SaveProgress.AnyDefinition);
 
-    /// <summary>Progress that begins at a revision; with all rows for 0, and with the next change for null.</summary>
-    protected Operation Begin(RequestContext request, long? from, SubscriptionProgress? before)
+    /// <summary>Whether every member knows the rows of <see cref="SystemTables.SubscriptionInfo"/>.</summary>
+    protected static bool StoresInfo(RequestContext request) =>
+        request.Node.Consensus.StateVersion >= EntryFormats.OfSubscriptionInfo;
+
+    /// <summary>Has it begin at a revision; with all rows for 0, and with the next change for null.</summary>
+    protected IEnumerable<Operation> Begin(RequestContext request, long? from, SubscriptionProgress? before)
     {
-        var first = new EventPlace(from is > 0 ? from.Value : SubscriptionProgress.ThisRevision, 0);
-        var progress = new SubscriptionProgress(before?.Cluster ?? request.Node.History.ClusterId, first)
+        var start = new SubscriptionStart(from);
+        var progress = start.ToProgress(before?.Cluster ?? request.Node.History.ClusterId) with
         {
-            RowsAt = from == 0 ? SubscriptionProgress.ThisRevision : 0,
             Pause = before?.Pause,
             LastClaim = before?.LastClaim ?? 0,
         };
-        return Save(ProgressPart.Position, progress.ToArray());
+        yield return Save(ProgressPart.Position, progress.ToArray());
+        if (StoresInfo(request))
+        {
+            var key = SubscriptionStart.KeyOf(name);
+            yield return new Operation.Put(
+                SystemTables.SubscriptionInfo, key, start.ToArray(), SystemTables.ContentType);
+        }
     }
 }
 
@@ -99,6 +117,12 @@ internal sealed class SubscriptionRemoval(string name) : SubscriptionWrite(name)
     {
         operations.AddRange(
             Remove(), Save(ProgressPart.Position, null), Save(ProgressPart.Secrets, null), DeadLetters.RemoveAll(Name));
+        if (StoresInfo(request))
+        {
+            operations.Add(new Operation.Delete(SystemTables.SubscriptionInfo, SubscriptionStart.KeyOf(Name)));
+            operations.Add(new Operation.Delete(SystemTables.SubscriptionInfo, SubscriptionOwner.KeyOf(Name)));
+        }
+
         return found is null ? SubscriptionChecks.Absent(Name) : null;
     }
 }
@@ -120,7 +144,8 @@ internal sealed class SubscriptionReplay(string name, long? from) : Subscription
             return SubscriptionChecks.Absent(Name);
         }
 
-        operations.AddRange(Define(found.Row.Value), Begin(request, from, found.ReadProgress(rows)));
+        operations.Add(Define(found.Row.Value));
+        operations.AddRange(Begin(request, from, found.ReadProgress(rows)));
         return SubscriptionChecks.CheckFrom(rows, from);
     }
 }
@@ -145,7 +170,7 @@ internal sealed class SecretChange(string name, byte[]? key) : SubscriptionWrite
         }
 
         ShownKey = key is null ? PushSecrets.NewKey() : null;
-        var next = secrets.With(key ?? ShownKey!, request.Node.Time.GetUtcNow());
+        var next = secrets.With(key ?? ShownKey!, request.Node.Time.GetUtcNow(), request.Node.Consensus.StateVersion);
         operations.AddRange(Define(found.Row.Value), Save(ProgressPart.Secrets, next.ToArray()));
         return null;
     }

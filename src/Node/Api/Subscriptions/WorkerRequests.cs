@@ -43,10 +43,12 @@ internal static class WorkerRequests
                 return pushed;
             }
 
+            found.Change(static ledger => ledger.NoteWorker());
             await found.CatchUpAsync(cancellation);
             while (!request.Aborted.IsCancellationRequested && !found.Over.IsCancellationRequested)
             {
                 claimed?.Dispose();
+                found.Change(static ledger => ledger.NoteWorker());
                 if ((claimed = found.Claim(most)) is not null)
                 {
                     return await HandOutAsync(found, claimed, cancellation);
@@ -67,7 +69,8 @@ internal static class WorkerRequests
                 using var end = CancellationTokenSource.CreateLinkedTokenSource(
                     timer.Token, request.Aborted, node.Health.Ending);
                 _ = await found.WaitAsync(end.Token);
-                if ((recheck() ?? SubscriptionChecks.Authorize(request.Caller, found.Definition)) is { } revoked)
+                if ((recheck() ?? SubscriptionRequests.Authorize(request.Caller, found, isReadOnly: false))
+                    is { } revoked)
                 {
                     return new Result.Refused(revoked);
                 }
@@ -81,9 +84,9 @@ internal static class WorkerRequests
     public static ValueTask SettleAsync(
         RequestContext request, string name, JsonElement json, ReadOnlyMemory<byte> body)
     {
-        var (reader, ids) = (new ObjectReader(json), request.Node.Subscriptions.Services.Ids);
+        var reader = new ObjectReader(json);
         var claim = ReadClaim(reader);
-        var verdicts = ReadVerdicts(reader, ids);
+        var verdicts = ReadVerdicts(reader, out var ids);
         reader.End();
         return reader.Fault is { } fault
             ? request.RefuseAsync(Refusals.OfInput(fault))
@@ -96,12 +99,23 @@ internal static class WorkerRequests
                 return refused;
             }
 
-            var (foreign, open) = found.Change(ledger => (ledger.Settle(claim, verdicts, out var left), left));
+            foreach (var (list, id) in ids)
+            {
+                if (found.Ids.Read(id, out _) is { } wrong)
+                {
+                    return new Result.Refused(Problem.Malformed(list, $"{id} in {list} {wrong}"));
+                }
+            }
+
+            var open = 0;
+            var foreign = found.Change(ledger =>
+                verdicts.Find(verdict => verdict.IsDone && found.IsDead(ledger, verdict.Place))?.Place
+                ?? ledger.Settle(claim, verdicts, out open));
             if (foreign is { } place)
             {
                 return Conflict(
-                    $"claim {claim} does not hold event {ids.Of(place)}: the claim ran out, gave the event back, or "
-                    + "never had it; nothing was settled");
+                    $"claim {claim} does not hold event {found.Ids.Of(place)}: the claim ran out, gave the event back, "
+                    + "or never had it; nothing was settled");
             }
 
             request.MayBeDone = true;
@@ -160,8 +174,10 @@ internal static class WorkerRequests
         return claim ?? 0;
     }
 
-    private static List<Verdict> ReadVerdicts(ObjectReader reader, EventIds ids)
+    /// <summary>Reads the three lists. Only the leader can tell whether their ids are this subscription's.</summary>
+    private static List<Verdict> ReadVerdicts(ObjectReader reader, out List<(string List, string Id)> ids)
     {
+        var stated = ids = [];
         var verdicts = new List<Verdict>();
         var named = new Dictionary<EventPlace, string>();
         foreach (var list in (string[])["done", "release"])
@@ -193,8 +209,12 @@ internal static class WorkerRequests
 
         return verdicts;
 
-        string? ReadId(string id, string list, out EventPlace place) => ids.Read(id, out place)
-            ?? (named.TryAdd(place, list) || named[place] == list ? null : $"is in {named[place]} too");
+        string? ReadId(string id, string list, out EventPlace place)
+        {
+            stated.Add((list, id));
+            return EventIds.Parse(id, out place)
+                ?? (named.TryAdd(place, list) || named[place] == list ? null : $"is in {named[place]} too");
+        }
     }
 
     private static Result.Refused? RefusePush(Subscription subscription) => subscription.Definition.Push is null

@@ -13,7 +13,7 @@ internal static class HiddenSecrets
     private static readonly HashSet<string> _shown =
     [
         "table", "prefix", "on", "where", "changed", "order", "by", "origin", "from", "hold", "claimFor", "retries",
-        "onFailure", "format", "dead", "timeout", "concurrency", "most",
+        "onFailure", "format", "dead", "timeout", "concurrency", "most", "owner",
     ];
 
     /// <summary>Writes a body without its secrets.</summary>

@@ -3,8 +3,8 @@ using System.Text.Json;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Http.Access;
+using RaftCluster.Node.Subscriptions;
 using RaftCluster.StateMachine;
-using RaftCluster.StateMachine.Subscriptions;
 
 namespace RaftCluster.Node.Http.Subscriptions;
 
@@ -116,16 +116,16 @@ internal static class SubscriptionCalls
 
     public static ValueTask ListLettersAsync(Call call)
     {
-        var (from, after) = (default(EventPlace), call.Query.Take("after"));
+        var after = call.Query.Take("after");
         var problem = ReadCount("limit", call.Query.Take("limit"), SubscriptionRequests.MostLetters, out var most);
-        if (after is not null && call.Api.Subscriptions.Services.Ids.Read(after, out from) is { } wrong)
+        if (after is not null && EventIds.Parse(after, out _) is { } wrong)
         {
             problem ??= Problem.Malformed("after", $"after {wrong}");
         }
 
         return problem is not null
             ? call.RefuseAsync(problem)
-            : WithName(call, (request, name) => SubscriptionRequests.ListLettersAsync(request, name, from.Next, most));
+            : WithName(call, (request, name) => SubscriptionRequests.ListLettersAsync(request, name, after, most));
     }
 
     private static Problem? Recheck(Call call)

@@ -11,7 +11,8 @@ namespace RaftCluster.Node.Http.Subscriptions;
 /// <summary>Describes <c>/v1/subscriptions</c>.</summary>
 internal static class SubscriptionSpec
 {
-    private const string Rights = "A token must be able to read all rows that it covers. A push needs admin.";
+    private const string Rights = "A token must be able to read all rows that it covers. To take events or change it, "
+        + "the token must also own it, or be able to write those rows. A push needs admin.";
 
     private static readonly Parameter _name = InPath("name", Identifier, "The subscription's name.");
     private static readonly Parameter[] _ofLeader = [_name, .. RequestHeaders.OfLeader];
@@ -56,6 +57,7 @@ internal static class SubscriptionSpec
     [
         .. _options,
         Optional("from", Amount, "Of a new one: the first revision, or 0 for all rows. Left out, the next change."),
+        Optional("owner", Text, "The token that owns it, which admin may name. Left out, its maker or owner."),
         Optional("push", ObjectOf([.. _push, _secret]).Closed(), "Left out, workers take the events."),
     ]).Closed());
 
@@ -74,6 +76,7 @@ internal static class SubscriptionSpec
     private static readonly Schema _status = Named("Subscription", ObjectOf(
     [
         .. _head,
+        Optional("owner", Text, "The token that owns it."),
         Required("state", WordsOf<SubscriptionState>()),
         Optional("reason", Text, "Why it is not active."),
         Required("next", Long, "The oldest revision with unfinished events, or else the first that was not read."),
@@ -82,6 +85,7 @@ internal static class SubscriptionSpec
         Required("claimed", Int, "Those that a worker or a request has."),
         Required("retrying", Int, "Those that have failed before."),
         Required("dead", Int, "Its dead letters."),
+        Required("deadBytes", Long, "The length of their events."),
         Optional(
             "held",
             ObjectOf(Required("from", Long), Required("seconds", Number), Required("limitSeconds", Number)),
@@ -113,7 +117,7 @@ internal static class SubscriptionSpec
 
     private static readonly Response _shown = new(200, "How it stands.", Body.Json(_status));
 
-    public static EndpointSpec List() => new("listSubscriptions", "The subscriptions that the token may use.")
+    public static EndpointSpec List() => new("listSubscriptions", "The subscriptions that the token may see.")
     {
         HeadId = "headListSubscriptions",
         Parameters = RequestHeaders.OfLeader,

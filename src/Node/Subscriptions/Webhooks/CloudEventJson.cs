@@ -27,7 +27,7 @@ internal sealed class CloudEventJson(string cluster)
         output.Write(parts.Operation);
         output.Write("\",\"subject\":\""u8);
         WriteEscaped(output, parts.Table);
-        if (parts.Key.Length <= LongestKey)
+        if (Encoding.UTF8.GetByteCount(EventParts.TextOf(parts.Key)) <= LongestKey)
         {
             output.Write("/"u8);
             WriteEscaped(output, parts.Key);

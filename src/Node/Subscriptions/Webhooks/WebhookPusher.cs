@@ -1,3 +1,4 @@
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Configuration;
 
 namespace RaftCluster.Node.Subscriptions.Webhooks;
@@ -7,10 +8,15 @@ namespace RaftCluster.Node.Subscriptions.Webhooks;
 /// is handed, and reports how that ended.
 /// </summary>
 /// <param name="options">The node's options.</param>
+/// <param name="budgets">The node's budgets, of which each connection takes a socket.</param>
 /// <param name="time">The clock.</param>
 /// <param name="resolve">Finds the addresses of a name; null for the system's resolver.</param>
-internal sealed class WebhookPusher(NodeOptions options, TimeProvider time, NameResolver? resolve = null) : IPusher
+internal sealed class WebhookPusher(
+    NodeOptions options, NodeBudgets budgets, TimeProvider time, NameResolver? resolve = null) : IPusher
 {
+    /// <summary>After so long without events a push gives its sockets back.</summary>
+    private static readonly TimeSpan _idleTimeout = TimeSpan.FromSeconds(10);
+
     /// <inheritdoc/>
     public string? Refuse(PushTarget target) => options.WebhookAllow.Refuse(target.Url);
 
@@ -19,26 +25,90 @@ internal sealed class WebhookPusher(NodeOptions options, TimeProvider time, Name
     {
         var target = deliveries.Definition.Push!;
         var bodies = new PushBodies(deliveries.Definition.Format, options.Cluster, inBatches: target.Most > 1);
-        using var sender = new WebhookSender(options.WebhookAllow, time, resolve);
+        var connections = new ReceiverConnections(
+            deliveries.Name, target.Concurrency, budgets, () => new WebhookSender(options.WebhookAllow, time, resolve));
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(over);
-        await Task.WhenAll(Enumerable.Range(0, target.Concurrency).Select(_ => Task.Run(RunAsync, over)));
-
-        async Task RunAsync()
+        List<Task> requests = [];
+        try
         {
+            while (true)
+            {
+                await WaitForEventsAsync(deliveries, connections, ended.Token);
+
+                // The socket comes first: the wait for one is no failed attempt, and holds no event's memory.
+                var connection = await connections.RentAsync(ended.Token);
+                if (TryNext(deliveries, connections, connection) is { } delivery)
+                {
+                    _ = requests.RemoveAll(static request => request.IsCompletedSuccessfully);
+                    requests.Add(Task.Run(() => SendAsync(connection, delivery), CancellationToken.None));
+                }
+            }
+        }
+        finally
+        {
+            await ended.CancelAsync();
+            var all = Task.WhenAll(requests);
+            await all.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            connections.CloseIdle();
+            await all;
+        }
+
+        async Task SendAsync(ReceiverConnection connection, Delivery delivery)
+        {
+            DeliveryOutcome? outcome = null;
             try
             {
-                while (true)
-                {
-                    using var delivery = await deliveries.NextAsync(ended.Token);
-                    var body = bodies.Make(delivery.Events);
-                    deliveries.Report(delivery, await sender.SendAsync(target, deliveries.Secrets, body, ended.Token));
-                }
+                var body = bodies.Make(delivery.Events);
+                outcome = await connection.Sender.SendAsync(target, deliveries.Secrets, body, ended.Token);
+                deliveries.Report(delivery, outcome);
+            }
+            catch
+            {
+                // A request that breaks must not hold its keys unnoticed while the others go on.
+                await ended.CancelAsync();
+                throw;
             }
             finally
             {
-                // A loop that fails must not hold its keys unnoticed while the others go on.
-                await ended.CancelAsync();
+                delivery.Dispose();
+                connections.Return(connection, works: outcome is not (null or DeliveryOutcome.Failed { Status: null }));
             }
+        }
+    }
+
+    /// <summary>Takes events for a connection. Without any, it gives the connection back.</summary>
+    private static Delivery? TryNext(
+        IDeliveries deliveries, ReceiverConnections connections, ReceiverConnection connection)
+    {
+        Delivery? delivery = null;
+        try
+        {
+            delivery = deliveries.TryNext();
+            return delivery;
+        }
+        finally
+        {
+            if (delivery is null)
+            {
+                connections.Return(connection, works: true);
+            }
+        }
+    }
+
+    private static async ValueTask WaitForEventsAsync(
+        IDeliveries deliveries, ReceiverConnections connections, CancellationToken cancellation)
+    {
+        while (true)
+        {
+            cancellation.ThrowIfCancellationRequested();
+            using var idle = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+            idle.CancelAfter(_idleTimeout);
+            if (await deliveries.WaitForNextAsync(idle.Token))
+            {
+                return;
+            }
+
+            connections.CloseIdle();
         }
     }
 }

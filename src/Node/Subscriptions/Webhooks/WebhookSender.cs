@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Subscriptions.Webhooks;
 /// <summary>
 /// Sends signed requests to receivers. It is the only place that connects to addresses that a subscription names. It
 /// follows no redirect, uses no proxy, shows no certificate, and reads nothing of an answer but its status and
-/// <c>Retry-After</c>.
+/// <c>Retry-After</c>. It has at most one socket, so it is for one request at a time.
 /// </summary>
 internal sealed class WebhookSender : IDisposable
 {
@@ -21,6 +21,7 @@ internal sealed class WebhookSender : IDisposable
     private readonly AddressGuard _guard;
     private readonly TimeProvider _time;
     private readonly HttpMessageInvoker _http;
+    private readonly CancellationTokenSource _closed = new();
 
     /// <param name="allowed">What the node's option allows.</param>
     /// <param name="time">The clock.</param>
@@ -38,7 +39,10 @@ internal sealed class WebhookSender : IDisposable
             ConnectTimeout = TimeSpan.FromSeconds(30),
             // Names are resolved anew, and certificates checked anew.
             PooledConnectionLifetime = TimeSpan.FromMinutes(2),
+            MaxConnectionsPerServer = 1,
             MaxResponseDrainSize = 64 << 10,
+            // The next request waits for the socket while the rest of a response is read.
+            ResponseDrainTimeout = TimeSpan.FromMilliseconds(100),
         });
     }
 
@@ -71,7 +75,13 @@ internal sealed class WebhookSender : IDisposable
     }
 
     /// <inheritdoc/>
-    public void Dispose() => _http.Dispose();
+    public void Dispose()
+    {
+        // The handler would go on connecting after the request has given up, with a socket that nobody counts.
+        _closed.Cancel();
+        _http.Dispose();
+        _closed.Dispose();
+    }
 
     /// <summary>The exception's own message may quote what the other side sent.</summary>
     private static string Explain(HttpRequestException failed) => failed.HttpRequestError switch
@@ -105,9 +115,7 @@ internal sealed class WebhookSender : IDisposable
         }
 
         var now = _time.GetUtcNow();
-        byte[][] keys = secrets.FormerKey is { } former && now < secrets.FormerUntil
-            ? [secrets.Key, former]
-            : [secrets.Key];
+        var keys = secrets.KeysAt(now);
         var timestamp = now.ToUnixTimeSeconds().ToString(CultureInfo.InvariantCulture);
         request.Headers.TryAddWithoutValidation("webhook-id", body.Id);
         request.Headers.TryAddWithoutValidation("webhook-timestamp", timestamp);
@@ -135,11 +143,13 @@ internal sealed class WebhookSender : IDisposable
             ? TimeSpan.FromTicks(Math.Clamp(stated.Ticks, TimeSpan.TicksPerSecond, _longestRetryAfter.Ticks))
             : null;
         var hint = status is >= 300 and < 400 ? ", and the node follows no redirect" : "";
-        return new DeliveryOutcome.Failed($"the receiver answered {status}{hint}", pause);
+        return new DeliveryOutcome.Failed($"the receiver answered {status}{hint}", pause) { Status = status };
     }
 
-    private async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken cancellation)
+    private async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken timeout)
     {
+        using var connecting = CancellationTokenSource.CreateLinkedTokenSource(timeout, _closed.Token);
+        var cancellation = connecting.Token;
         var (addresses, refusal) = await _guard.AdmitAsync(context.InitialRequestMessage.RequestUri!, cancellation);
         if (refusal is not null)
         {

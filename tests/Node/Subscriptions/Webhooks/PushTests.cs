@@ -1,6 +1,7 @@
 using System.Net.Mime;
 using CloudNative.CloudEvents.SystemTextJson;
 using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Subscriptions.Webhooks;
 using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 
@@ -19,6 +20,7 @@ public sealed class PushTests : IAsyncLifetime
         _receiver = await MockReceiver.StartAsync();
         var allowed = WebhookAllowList.Read(_receiver.Url.Authority, Assert.Fail);
         _node = await TestNode.LeaderAsync(options => options with { WebhookAllow = allowed });
+        _node.DateChanges();
     }
 
     public async ValueTask DisposeAsync()
@@ -152,6 +154,75 @@ public sealed class PushTests : IAsyncLifetime
 
         Assert.Equal((2, 0), (claimed, more));
         await AwaitAsync("\"delivered\":4");
+    }
+
+    [Fact]
+    public async Task Push_waits_for_a_socket_and_no_attempt_fails()
+    {
+        var sockets = _node.Services.Budgets.WebhookSockets;
+        using var others = sockets.Open();
+        others.Resize(sockets.Available);
+        await DefineAsync();
+        await _node.PutAsync("a", "1");
+        await Eventually.HoldsAsync("a waiter", TimeSpan.FromMinutes(1), () => Task.FromResult(sockets.HasWaiters));
+        Assert.Equal(0, _receiver.Unread);
+
+        others.Dispose();
+
+        Assert.Equal("1", (await _receiver.NextAsync()).Json.GetProperty("data").Text("attempt"));
+        await _node.SendAsync("DELETE", Path);
+        await Eventually.HoldsAsync("no socket", TimeSpan.FromMinutes(1), () => Task.FromResult(sockets.Used == 0));
+    }
+
+    [Fact]
+    public async Task Receiver_that_hangs_leaves_the_last_sockets_to_other_pushes()
+    {
+        var (sockets, release) = (_node.Services.Budgets.WebhookSockets, new TaskCompletionSource());
+        using var others = sockets.Open();
+        others.Resize(sockets.Available - 2);
+        _receiver.Answer = (_, _) => release.Task;
+        await DefineAsync(""","prefix":"h" """);
+        await _node.PutAsync("h1", "1");
+        await _node.PutAsync("h2", "1");
+        await _receiver.NextAsync();
+        await AwaitAsync("\"open\":2");
+
+        await _node.SubscribeAsync($$$"""{"prefix":"g","push":{"url":"{{{_receiver.Url}}}"}}""");
+        await _node.PutAsync("g", "1");
+
+        var next = await _receiver.NextAsync();
+        release.SetResult();
+        Assert.Equal("g", next.Json.GetProperty("data").Text("key"));
+    }
+
+    [Theory]
+    [InlineData(1024, true)]
+    [InlineData(1025, false)]
+    public void Subject_has_a_key_of_up_to_one_kibibyte(int length, bool isNamed)
+    {
+        var (key, body) = (new string('k', length), new System.Buffers.ArrayBufferWriter<byte>());
+        var json = $$"""{"id":"1","at":"2026-01-01T00:00:00Z","op":"insert","table":"kv","key":"{{key}}"}""";
+
+        new CloudEventJson("raft").Write(body, System.Text.Encoding.UTF8.GetBytes(json));
+
+        var subject = System.Text.Json.JsonElement.Parse(body.WrittenSpan).Text("subject");
+        Assert.Equal(isNamed ? $"kv/{key}" : "kv", subject);
+    }
+
+    [Fact]
+    public async Task Every_secret_of_the_last_day_verifies()
+    {
+        _node.Consensus.StateVersion = RaftCluster.StateMachine.EntryFormats.OfSubscriptionInfo;
+        List<string> secrets = [await DefineAsync()];
+        while (secrets.Count < 4)
+        {
+            secrets.Add((await _node.ExpectAsync(200, "POST", $"{Path}/secret")).Json.Text("secret"));
+        }
+
+        await _node.PutAsync("a", "1");
+
+        var push = await _receiver.NextAsync();
+        Assert.All(secrets, secret => Assert.True(push.IsSignedWith(secret)));
     }
 
     [Fact]

@@ -56,7 +56,7 @@ public sealed class WebhookSenderTests : IAsyncLifetime
         _receiver.AnswerWith(429, ("Retry-After", header));
 
         Assert.Equal(
-            new DeliveryOutcome.Failed("the receiver answered 429", seconds * TimeSpan.FromSeconds(1)),
+            new DeliveryOutcome.Failed("the receiver answered 429", seconds * TimeSpan.FromSeconds(1)) { Status = 429 },
             await SendAsync(time: new VirtualTime(jumps: false)));
     }
 

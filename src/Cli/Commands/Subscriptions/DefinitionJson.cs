@@ -1,0 +1,71 @@
+using System.Text.Json.Nodes;
+using RaftCluster.Shared;
+
+namespace RaftCluster.Cli;
+
+/// <summary>Compares a subscription's definition as somebody states it with the one that the cluster has.</summary>
+internal static class DefinitionJson
+{
+    /// <summary>What the node stores for a member that is left out.</summary>
+    private const string Defaults = """
+        {"on":["insert","update","delete"],"order":"key","origin":"own","hold":"96h","claimFor":"30s",
+         "retries":["5s","5m","30m","2h","5h","10h","14h","20h","24h"],"onFailure":"dead","format":"json",
+         "push.timeout":"15s","push.concurrency":16,"push.most":1}
+        """;
+
+    /// <summary>The members that stating a definition would change, such as <c>push.url</c>.</summary>
+    internal static List<string> Differences(JsonObject stored, JsonObject stated)
+    {
+        var (before, after) = (Flatten(stored), Flatten(stated));
+        var names = before.Keys.Union(after.Keys);
+        return [.. names.Where(name => before.GetValueOrDefault(name) != after.GetValueOrDefault(name))];
+    }
+
+    /// <summary>The stored definition with the stated members in place of its own. Headers are added.</summary>
+    internal static JsonObject Merge(JsonObject stored, JsonObject stated)
+    {
+        var merged = stored.DeepClone().AsObject();
+        foreach (var (name, value) in stated)
+        {
+            // The names of headers are the same in any case.
+            var known = merged.FirstOrDefault(member => member.Key.Equals(name, StringComparison.OrdinalIgnoreCase));
+            merged[known.Key ?? name] =
+                known.Value is JsonObject inner && value is JsonObject more ? Merge(inner, more) : value?.DeepClone();
+        }
+
+        return merged;
+    }
+
+    /// <summary>
+    /// Each member as a text that equal values share. Secrets and what only a creation reads are left out.
+    /// </summary>
+    private static Dictionary<string, string> Flatten(JsonObject definition)
+    {
+        var members = new Dictionary<string, JsonNode?>(JsonNode.Parse(Defaults)!.AsObject());
+        foreach (var (name, value) in definition.Where(static member => member.Value is not null))
+        {
+            members[name] = value;
+        }
+
+        foreach (var (name, value) in definition["push"] as JsonObject ?? [])
+        {
+            members[$"push.{name}"] = value ?? members.GetValueOrDefault($"push.{name}");
+        }
+
+        return members.Where(static member => member.Key is not ("from" or "owner" or "push" or "push.secret"))
+            .Select(static member => (member.Key, Text: TextOf(member.Key, member.Value)))
+            .Where(static member => member.Text.Length > 0)
+            .ToDictionary(static member => member.Key, static member => member.Text);
+    }
+
+    private static string TextOf(string name, JsonNode? value) => value switch
+    {
+        null => "",
+        JsonObject headers => string.Join('\n', headers.Select(static one => one.Key.ToUpperInvariant()).Order()),
+        JsonArray list when name == "retries" => $"[{string.Join('\n', list.Select(item => TextOf(name, item)))}]",
+        JsonArray list => string.Join('\n', list.Select(item => TextOf(name, item)).Distinct().Order()),
+        _ when name is "hold" or "claimFor" or "retries" or "push.timeout"
+            && Measures.TryReadTime(value.ToString(), out var time) => time.ToString(),
+        _ => value.ToString(),
+    };
+}

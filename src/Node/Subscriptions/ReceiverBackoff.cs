@@ -1,0 +1,50 @@
+namespace RaftCluster.Node.Subscriptions;
+
+/// <summary>
+/// Stops all requests of a push for a while when its receiver has too many. Times are in milliseconds since 1970 (UTC).
+/// For one thread.
+/// </summary>
+internal sealed class ReceiverBackoff
+{
+    // How many pauses have followed each other without a success.
+    private int _pauses;
+
+    /// <summary>No request begins before this time.</summary>
+    public long Until { get; private set; }
+
+    /// <summary>The receiver has a rate limit. It may have said for how long.</summary>
+    public void OnRateLimit(long now, TimeSpan? retryAfter)
+    {
+        if (retryAfter is { } stated)
+        {
+            Until = Math.Max(Until, now + (long)stated.TotalMilliseconds);
+            return;
+        }
+
+        Pause(now, first: 1000, longest: 60_000);
+    }
+
+    /// <summary>
+    /// A gateway can't reach the receiver. One bad event can cause that too, so these pauses stay short.
+    /// </summary>
+    public void OnOverload(long now) => Pause(now, first: 100, longest: 2000);
+
+    /// <summary>A pause that has begun goes on: this request was sent before it.</summary>
+    public void OnSuccess() => _pauses = 0;
+
+    public void Clear()
+    {
+        _pauses = 0;
+        Until = 0;
+    }
+
+    private void Pause(long now, long first, long longest)
+    {
+        // The requests that were open together fail together, and count once.
+        if (now >= Until)
+        {
+            Until = now + Math.Min(longest, first << _pauses);
+            _pauses = Math.Min(_pauses + 1, 16);
+        }
+    }
+}

@@ -1,0 +1,35 @@
+using System.Globalization;
+using System.Text;
+using System.Text.Json;
+
+namespace RaftCluster.StateMachine.Subscriptions;
+
+/// <summary>
+/// Where a subscription last began: a row of <see cref="SystemTables.SubscriptionInfo"/>. Progress has no history, so
+/// a restore to a revision learns of a creation or a replay only from this row.
+/// </summary>
+/// <param name="From">The first revision; 0 for all rows first; null for the next change.</param>
+public sealed record SubscriptionStart(long? From)
+{
+    /// <summary>The key of a subscription's row.</summary>
+    public static byte[] KeyOf(string name) => Encoding.UTF8.GetBytes($"{name}/start");
+
+    /// <summary>The subscription whose start has a key; null for another row of the table.</summary>
+    public static string? NameOf(ReadOnlySpan<byte> key) =>
+        key.EndsWith("/start"u8) ? Encoding.UTF8.GetString(key[..^"/start".Length]) : null;
+
+    /// <summary>Reads the row's value.</summary>
+    public static SubscriptionStart Read(ReadOnlySpan<byte> value) =>
+        new(JsonElement.Parse(value).TryGetProperty("from", out var from) ? from.GetInt64() : null);
+
+    /// <summary>Writes the row's value.</summary>
+    public byte[] ToArray() => Encoding.UTF8.GetBytes(
+        From is { } from ? string.Create(CultureInfo.InvariantCulture, $"{{\"from\":{from}}}") : "{}");
+
+    /// <summary>The first progress. It counts from the revision that its record says was written.</summary>
+    public SubscriptionProgress ToProgress(ulong cluster) =>
+        new(cluster, new EventPlace(From is > 0 ? From.Value : SubscriptionProgress.ThisRevision, 0))
+        {
+            RowsAt = From == 0 ? SubscriptionProgress.ThisRevision : 0,
+        };
+}
