@@ -109,7 +109,7 @@ public sealed class SubscriptionOwnerTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Dead_letters_of_all_subscriptions_of_a_token_share_the_quota_of_their_table()
+    public async Task Dead_letters_of_one_token_share_the_quota_of_their_table()
     {
         await _node.SendAsync("PUT", "/v1/tables/kv", """{"maxBytes":15000}""", Admin);
         string[] paths = [$"{One}1", $"{One}2", $"{One}3"];
