@@ -4,7 +4,7 @@ namespace RaftCluster.Node.Api;
 
 /// <summary>
 /// Keeps large or slow writes out of the queues of consensus, where the first comes first, until it is their turn. So a
-/// small write never has more than two entries of them before it, and each token gets an equal share of the turns.
+/// small write has 2 MiB of them before it, or a single request, and each token gets an equal share of the turns.
 /// </summary>
 internal sealed class WriteTurns
 {

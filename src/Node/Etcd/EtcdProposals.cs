@@ -44,6 +44,14 @@ internal sealed class EtcdProposals(NodeServices api)
         ReadOnlyMemory<byte> transaction, EtcdCall call, bool removesMany = false) =>
         ProposalPath.RunAsync(call, transaction, removesMany, call.Deadline, _conclude ??= Conclude);
 
+    /// <summary>Does as <see cref="ProposeAsync"/>, also under a leader of 0.1.0, which takes none of etcd's calls.</summary>
+    public async ValueTask<(Outcome? Outcome, EtcdStatus? Refusal)> ProposeToAnyLeaderAsync(
+        ReadOnlyMemory<byte> transaction, EtcdCall call, bool removesMany)
+    {
+        var result = await ProposeAsync(transaction, call, removesMany);
+        return removesMany && result.Refusal == EtcdStatus.NotCapable ? await ProposeAsync(transaction, call) : result;
+    }
+
     /// <summary>
     /// Tells the status of a write that this node did not conclude, and notes the revision of a relayed answer.
     /// </summary>

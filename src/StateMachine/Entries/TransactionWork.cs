@@ -20,6 +20,7 @@ public sealed class TransactionWork(IRowReader rows)
     private const int ParsedBytesPerUnit = 256;
 
     private readonly Dictionary<(string Table, string Key), VisitedRow> _visited = [];
+    private readonly Dictionary<(string Table, string Start, string End), long> _walked = [];
     private readonly List<Operation.DeleteRange> _deletes = [];
 
     /// <summary>All work so far.</summary>
@@ -58,6 +59,8 @@ public sealed class TransactionWork(IRowReader rows)
             _ => 0,
         });
 
+    private static string TextOf(ReadOnlyMemory<byte> key) => Encoding.Latin1.GetString(key.Span);
+
     private static bool IsBefore(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> end) =>
         end.IsEmpty || key.Span.SequenceCompareTo(end.Span) < 0;
 
@@ -69,7 +72,7 @@ public sealed class TransactionWork(IRowReader rows)
     {
         var isParsed = condition.Subject is ConditionSubject.Column or ConditionSubject.ColumnOr;
         return condition.End is { } end
-            ? Walk(condition.Table, new KeyRange(condition.Key, end), descending: false).Select(_ => true).Prepend(true)
+            ? WalkAll(condition.Table, new KeyRange(condition.Key, end))
             : Visit(condition.Table, condition.Key, isParsed, growth: 0);
     }
 
@@ -107,13 +110,12 @@ public sealed class TransactionWork(IRowReader rows)
         // A read passes over the rows that its transaction has removed, whatever its limit is.
         var keys = new KeyRange(range.Start, range.End);
         var hasLimit = !IsDeletedBefore(range.Table, keys);
+        yield return true;
         if (hasLimit && range.CountOnly && rows.CountAtOnce(range.Table, keys, rows.Position.Revision) is not null)
         {
-            yield return true;
             yield break;
         }
 
-        yield return true;
         var count = 0L;
         var bytes = 0L;
         foreach (var row in Walk(range.Table, keys, range.Descending))
@@ -132,11 +134,33 @@ public sealed class TransactionWork(IRowReader rows)
         var keys = new KeyRange(delete.Start, delete.End);
         var isRepeated = IsDeletedBefore(delete.Table, keys);
         _deletes.Add(delete);
-        return isRepeated ? Walk(delete.Table, keys, descending: false).Select(_ => true).Prepend(true) : [true];
+        return isRepeated ? WalkAll(delete.Table, keys) : [true];
     }
 
     private bool IsDeletedBefore(string table, KeyRange keys) => _deletes.Exists(earlier =>
         earlier.Table == table && IsBefore(keys.Start, earlier.End) && IsBefore(earlier.Start, keys.End));
+
+    /// <summary>Counts a whole range. It walks each range once, however often that is named.</summary>
+    private IEnumerable<bool> WalkAll(string table, KeyRange keys)
+    {
+        var name = (table, TextOf(keys.Start), TextOf(keys.End));
+        if (_walked.TryGetValue(name, out var work))
+        {
+            Count(work, isLimited: true);
+        }
+        else
+        {
+            var before = Total;
+            foreach (var _ in Walk(table, keys, descending: false))
+            {
+                yield return true;
+            }
+
+            _walked[name] = Total - before;
+        }
+
+        yield return true;
+    }
 
     private IEnumerable<Row> Walk(string table, KeyRange keys, bool descending)
     {
@@ -154,7 +178,7 @@ public sealed class TransactionWork(IRowReader rows)
 
     private VisitedRow Find(string table, ReadOnlyMemory<byte> key)
     {
-        var name = (table, Encoding.Latin1.GetString(key.Span));
+        var name = (table, TextOf(key));
         if (!_visited.TryGetValue(name, out var row))
         {
             _visited[name] = row = new VisitedRow();

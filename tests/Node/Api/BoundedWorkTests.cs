@@ -29,13 +29,13 @@ public sealed class BoundedWorkTests
             "nested" => $"{{'success':[{_put},{Repeat($"{{'request_txn':{{'compare':[{Repeat(_compare, 8)}]}}}}", 16)}]}}",
             _ => $"{{'success':[{Repeat($"{{'request_delete_range':{{{_range}}}}}", 128)}]}}",
         };
-        var before = node.Node.Store.Applied.Index;
+        var before = node.Node.Store.Applied.Revision;
 
         var answer = await node.SendAsync($"POST /v3/kv/txn {body}");
 
         Assert.Equal(429, answer.Status);
         Assert.Contains("more than 1,000,000 rows", answer.Text, StringComparison.Ordinal);
-        Assert.Equal(before, node.Node.Store.Applied.Index);
+        Assert.Equal(before, node.Node.Store.Applied.Revision);
         var few = await node.DoAsync($"POST /v3/kv/txn {{'compare':[{Repeat(_compare, 4)}],'success':[{_put}]}}");
         Assert.True(few.Json.GetProperty("succeeded").GetBoolean());
     }
@@ -49,11 +49,11 @@ public sealed class BoundedWorkTests
         await node.DoAsync("PUT /v1/tables/t {}");
         await node.DoAsync($"PUT /v1/tables/t/rows/a {{'text':'{new string('x', 1_000_000)}'}}");
         const string Patch = "{'op':'patch','table':'t','key':'a','value':{'n':1}}";
-        var before = node.Node.Store.Applied.Index;
+        var before = node.Node.Store.Applied.Revision;
 
         var answer = await node.SendAsync($"POST /v1/{route} {{'{member}':[{Repeat(Patch, 1000)}]}}");
 
-        Assert.Equal((413, before), (answer.Status, node.Node.Store.Applied.Index));
+        Assert.Equal((413, before), (answer.Status, node.Node.Store.Applied.Revision));
         await node.DoAsync($"POST /v1/{route} {{'{member}':[{Repeat(Patch, 10)}]}}");
     }
 

@@ -114,7 +114,8 @@ public sealed class RequestTests
         await ExpectAsync(mayRead, request => ReadPath.RunAsync(request, new LockLookup("a")));
         await ExpectAsync(
             mayRead && prefix == "", request => ConflictRequests.ListAsync(request, "carts", [], null, 1));
-        await ExpectAsync(mayRead && prefix == "", request => LeaseRequests.ReadAsync(request, 1));
+        var others = (await node.PutAsync("z?ttl=1h", "x")).Json.GetProperty("lease").GetInt64();
+        await ExpectAsync(mayRead && prefix == "", request => LeaseRequests.ReadAsync(request, others));
         await ExpectAsync(mayRead && prefix == "", request => CopyTableRequests.SurveyAsync(request, "carts"));
         await ExpectAsync(true, request => ClusterRequests.ChangeMembersAsync(request, change: null, body: default));
         await ExpectAsync(false, request => CopyTableRequests.CompareAsync(request, "carts", acceptsLoss: true));

@@ -75,7 +75,7 @@ public sealed class GatewayTests
         var socket = new ClientWebSocket();
         socket.Options.AddSubProtocol("Bearer");
         socket.Options.AddSubProtocol(token);
-        socket.Options.SetRequestHeader("Origin", origin);
+        socket.Options.SetRequestHeader("Origin", origin ?? $"http://{node.Node.Self.Url.Authority}");
         await socket.ConnectAsync(new Uri($"ws://{node.Node.Self.Url.Authority}/v3/{path}"), Cancellation);
         return socket;
     }

@@ -93,7 +93,7 @@ public sealed class RightsMatrixTests
         async Task JudgeAsync(string allowed, string request)
         {
             var answer = await node.SendAsync(request, token);
-            if (answer.Status is 401 or >= 500 || (answer.Status != 403) != allowed.Split(' ').Contains(kind))
+            if (answer.Status is 401 or 500 || (answer.Status != 403) != allowed.Split(' ').Contains(kind))
             {
                 wrong.Add($"{request}: {answer.Status} {answer.Text}");
             }

@@ -72,7 +72,7 @@ internal sealed class KeyValueService(
 
         // The state machine stops at 4 MiB of previous values, so this never removes much.
         var operation = new RequestOp { RequestDeleteRange = request };
-        var (outcome, refusal) = await proposals.ProposeAsync(Encode(operation), call);
+        var (outcome, refusal) = await proposals.ProposeToAnyLeaderAsync(Encode(operation), call, removesMany: isRange);
         if (outcome is Outcome.Transacted done)
         {
             return Reply.Of(TransactionAnswer.Show(request, done.Results.AsSpan(), headers.At(done.Revision)));

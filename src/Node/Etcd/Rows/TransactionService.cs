@@ -142,13 +142,7 @@ internal sealed class TransactionService(
         // The leader judges the work again, because this node may lack the rows.
         var removesMany = TransactionWork.WalksRanges(whole);
         var transaction = EntryCodec.EncodeTransaction(whole);
-        var (outcome, refusal) = await proposals.ProposeAsync(transaction, call, removesMany);
-        if (removesMany && refusal == EtcdStatus.NotCapable)
-        {
-            // A leader of 0.1.0 takes proposals, but none of etcd's calls.
-            (outcome, refusal) = await proposals.ProposeAsync(transaction, call);
-        }
-
+        var (outcome, refusal) = await proposals.ProposeToAnyLeaderAsync(transaction, call, removesMany);
         if (outcome is not Outcome.Transacted transacted)
         {
             // Where several things are wrong, clients of etcd expect to hear of the same one.
