@@ -9,6 +9,7 @@ namespace RaftCluster.StateMachine.Sites;
 public sealed class SiteNames
 {
     private readonly List<string> _names = [];
+    private string? _own;
 
     private SiteNames()
     {
@@ -27,6 +28,7 @@ public sealed class SiteNames
         foreach (var row in rows.Range(SystemTables.Sites, KeyRange.All, revision))
         {
             using var own = row.Key.Span.SequenceEqual(SharedRows.Own) ? JsonDocument.Parse(row.Value) : null;
+            found._own ??= own?.RootElement.GetProperty("name").GetString();
             found._names.Add(own?.RootElement.GetProperty("name").GetString() ?? Encoding.UTF8.GetString(row.Key.Span));
         }
 
@@ -41,6 +43,9 @@ public sealed class SiteNames
 
         return found;
     }
+
+    /// <summary>Whether an origin is one of this site.</summary>
+    public bool IsOwn(ulong origin) => _own is not null && origin >> 32 == HashOf(_own);
 
     /// <summary>A site's name; the id for one that is known no longer.</summary>
     public string Of(ulong origin) =>

@@ -30,22 +30,48 @@ internal sealed class WritingSites(IRowReader rows)
             _names[name] = names = SiteNames.Read(rows, name);
         }
 
-        return names.Of(OriginOf(SharedRecord.Read(stored.Value).Versions, place, revision));
+        var after = SharedRecord.Read(stored.Value);
+        var earlier = revision > rows.OldestRevision ? rows.Get(SystemTables.Versions, place, revision - 1) : null;
+        return names.Of(earlier is null
+            ? OriginOfFirstRecord(after, names)
+            : OriginOf(SharedRecord.Read(earlier.Value).Versions, after));
     }
 
-    private ulong OriginOf(RowVersions after, byte[] place, long revision)
+    /// <summary>The origin of what has arrived or ended. The row's newest version may be an earlier arrival.</summary>
+    private static ulong OriginOf(RowVersions before, SharedRecord record)
     {
-        // An older write changes a merged row too, and is not its latest then.
-        if (after.Merged is not null && revision > rows.OldestRevision
-            && rows.Get(SystemTables.Versions, place, revision - 1) is { } earlier)
+        var after = record.Versions;
+        if (after.Merged is null)
         {
-            var before = SharedRecord.Read(earlier.Value).Versions.Seen;
-            if (after.Seen.Origins.Where(one => !before.Has(Stamp.At(one.Number, one.Origin))).ToList() is [var only])
-            {
-                return only.Origin;
-            }
+            var arrived = after.Versions.FirstOrDefault(version => !before.Seen.Has(version.Stamp));
+            var ended = before.Versions.FirstOrDefault(old => after.Versions.All(one => one.Stamp != old.Stamp));
+            return (arrived ?? ended ?? after.Newest!).Stamp.Origin;
         }
 
-        return after.Newest!.Stamp.Origin;
+        if (record.Expiries.HasEnded(after.Newest!))
+        {
+            // Each site ends a merged row by a delete of its own, and all must name the same site.
+            return before.Newest!.Stamp.Origin;
+        }
+
+        var writes = StampsIn(after.Seen).Where(stamp => !before.Seen.Has(stamp));
+        return writes.DefaultIfEmpty(after.Newest!.Stamp).Max().Origin;
     }
+
+    /// <summary>The same for a row that had no record: it is new, or older than the sharing.</summary>
+    private static ulong OriginOfFirstRecord(SharedRecord record, SiteNames names)
+    {
+        var after = record.Versions;
+        if (after.Merged is not null && record.Expiries.HasEnded(after.Newest!))
+        {
+            return StampsIn(after.Seen).FirstOrDefault(SharedRows.IsBeforeSharing, after.Newest!.Stamp).Origin;
+        }
+
+        var arrived = after.Versions.FirstOrDefault(
+            version => !SharedRows.IsBeforeSharing(version.Stamp) || !names.IsOwn(version.Stamp.Origin));
+        return (arrived ?? after.Newest!).Stamp.Origin;
+    }
+
+    private static IEnumerable<Stamp> StampsIn(Seen seen) =>
+        seen.Origins.Select(static one => Stamp.At(one.Number, one.Origin));
 }

@@ -31,6 +31,41 @@ public sealed class SharedFeedTests
     }
 
     [Fact]
+    public async Task Version_that_arrives_beside_a_newer_one_is_a_change_of_its_site()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync("""{"sites":["eu","us"],"conflicts":"record"}""", eu, us);
+        await CutAsync(eu, us);
+        var from = us.Store.Applied.Revision + 1;
+        await eu.SetAsync("k", """{"n":1}""");
+        await us.SetAsync("k", """{"n":2}""");
+        await LinkAsync(eu, us);
+        await UntilAsync(async () => (await us.ConflictsAsync()).Length == 2);
+
+        Assert.Equal(["insert t us", "update t eu"], await ChangesAsync(us, $"from={from}&table=t"));
+    }
+
+    [Theory]
+    [InlineData("newest")]
+    [InlineData("merge")]
+    public async Task Expiry_is_a_change_of_the_writing_site_at_all_sites(string rule)
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync($$"""{"sites":["eu","us"],"conflicts":"{{rule}}"}""", eu, us);
+        await eu.SetAsync("k?ttl=1h", "{}");
+        await us.SeesAsync("k", "{}");
+        await CutAsync(eu, us);
+        foreach (var site in new[] { eu, us })
+        {
+            var from = site.Store.Applied.Revision + 1;
+            await site.WriteAsync("DELETE", $"/v1/leases/{site.RowsOf()[0].Lease}");
+            Assert.Equal(["delete t eu"], await ChangesAsync(site, $"from={from}&table=t"));
+        }
+    }
+
+    [Fact]
     public async Task Large_range_goes_in_steps_and_a_repeated_request_removes_nothing()
     {
         await using var eu = await StartAsync("eu");
