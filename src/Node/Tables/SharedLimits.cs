@@ -75,7 +75,8 @@ internal static class SharedLimits
                 _ => 1L,
             });
 
-    private static bool IsBounded(TableDefinition definition) =>
+    /// <summary>Whether the bound holds for the rows of a table.</summary>
+    public static bool IsBounded(TableDefinition definition) =>
         definition is { Conflicts: ConflictRule.Merge, Sites.IsEmpty: false };
 
     private static Fault TooMany(long most) => new(

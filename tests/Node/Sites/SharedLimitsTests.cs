@@ -1,4 +1,5 @@
 using System.Text.Json;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
@@ -54,6 +55,24 @@ public sealed class SharedLimitsTests
         var tables = new Dictionary<string, Table> { ["t"] = new("t", Definition(), 1, 1, 1) };
 
         Assert.Equal(isRefused, SharedLimits.CheckBranch(rows, tables, branch, Most) is not null);
+    }
+
+    [Theory]
+    [InlineData("""{"sites":["eu","us"],"conflicts":"merge"}""", "a a a b a", "False False True False False")]
+    [InlineData("""{"sites":["eu","us"]}""", "a a a", "False False False")]
+    public async Task Patch_in_a_batch_waits_for_long_earlier_items_of_its_row(string table, string keys, string waits)
+    {
+        await using var eu = await TestSites.StartAsync("eu");
+        await eu.WriteAsync("PUT", TestSites.Table, table);
+        var items = keys.Split(' ').Select(static key =>
+        {
+            var json = JsonElement.Parse($$$"""{"op":"patch","table":"t","key":"{{{key}}}","value":{"n":1}}""");
+            Assert.Null(BatchItem.Read(json, "item", 1000, out var item));
+            return item;
+        }).ToList();
+        var growth = new PendingGrowth(eu.Services, items[0].Length);
+
+        Assert.Equal(waits, string.Join(' ', items.Select(growth.Add)));
     }
 
     private static TableDefinition Definition()

@@ -64,11 +64,12 @@ internal static class BatchWrite
         }
 
         var decisions = new Task<Decision>[items.Length];
+        var growth = new PendingGrowth(request.Node, SharedLimits.MostItems / 4);
         for (var at = 0; at < items.Length; at++)
         {
             // A large removal gets an entry of its own, between the items before it and those behind it.
             var isLarge = IsLargeRemoval(request, items[at]);
-            if (isLarge)
+            if (growth.Add(items[at]) || isLarge)
             {
                 request.Node.Consensus.ProposeHeld();
                 await Task.WhenAll(decisions[..at]);

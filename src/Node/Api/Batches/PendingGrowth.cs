@@ -1,0 +1,49 @@
+using RaftCluster.Node.Tables;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>
+/// Counts what the proposed items of a batch may add to merged rows of shared tables. <see cref="SharedLimits"/> judges
+/// a patch by the stored row, so a patch must wait for earlier items once they add too much that it can't see.
+/// </summary>
+/// <param name="node">This node.</param>
+/// <param name="maximumBytes">How many bytes of such items may be unapplied before a patch.</param>
+internal sealed class PendingGrowth(NodeServices node, long maximumBytes)
+{
+    private readonly Dictionary<(string Table, string Key), long> _bytes = [];
+    private readonly Dictionary<string, bool> _isBounded = new(StringComparer.Ordinal);
+
+    /// <summary>Counts the next item.</summary>
+    /// <returns>Whether the items before it must be applied first.</returns>
+    public bool Add(BatchItem item)
+    {
+        if (!item.Input.Then.Concat(item.Input.Else).Any(operation => IsBounded(operation.Table)))
+        {
+            return false;
+        }
+
+        var rows = item.Input.Touches().Select(static row => (row.Table, Convert.ToHexString(row.Start.Span)))
+            .Distinct().ToList();
+        var mustWait = item.Input.Then.Concat(item.Input.Else).Any(static operation => operation is MergePatchInput)
+            && rows.Exists(row => _bytes.GetValueOrDefault(row) > maximumBytes);
+        if (mustWait)
+        {
+            _bytes.Clear();
+        }
+
+        rows.ForEach(row => _bytes[row] = _bytes.GetValueOrDefault(row) + item.Length);
+        return mustWait;
+    }
+
+    private bool IsBounded(string table)
+    {
+        if (!_isBounded.TryGetValue(table, out var isBounded))
+        {
+            isBounded = table != TableNames.KeyValue && RequestRouter.Find(node, table) is { } found
+                && SharedLimits.IsBounded(found.Definition);
+            _isBounded[table] = isBounded;
+        }
+
+        return isBounded;
+    }
+}
