@@ -103,6 +103,13 @@ internal static class HeardChanges
         return !isForgotten && mine.Lacks(theirs);
     }
 
+    /// <summary>Whether the row here has the same versions, and no deadline yet. Sites of 0.2.0 told none.</summary>
+    public static bool LacksOnlyDeadline(IRowReader rows, Table table, SharedRecord theirs)
+    {
+        var mine = SharedRows.Read(rows, table.Name, theirs.Key, rows.Position.Revision, table.Definition.Sharing.Base);
+        return mine.Expiries.IsEmpty && !mine.Lacks(theirs with { Expiries = Expiries.None });
+    }
+
     /// <summary>Bad bytes of another site are a fault of the link, and no broken invariant of this node.</summary>
     private static T Parse<T>(ReadOnlyMemory<byte> bytes, Func<ReadOnlyMemory<byte>, T> read)
     {

@@ -126,7 +126,11 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
                 count++;
                 if (HeardChanges.IsNew(rows, table, change.Kind, record))
                 {
-                    lacking.Add(record);
+                    if (!HeardChanges.LacksOnlyDeadline(rows, table, record))
+                    {
+                        lacking.Add(record);
+                    }
+
                     parts.Add(rows, change, record);
                     parts.MayCut();
                 }

@@ -1,6 +1,7 @@
 using System.Text.Json;
 using RaftCluster.Node.Sites;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Sites;
 using RaftCluster.Tests.Cli;
 using RaftCluster.Tests.Node.Http;
 using static RaftCluster.Tests.Node.Sites.TestSites;
@@ -131,6 +132,23 @@ public sealed class SiteRepairTests
             [eu, us], site => Assert.Equal(["at-eu", "at-us", "both"], site.RowsOf().Select(row => Text(row.Key))));
         Assert.Equal((0, "eu: the rows are the same; compared 4, repaired 0 here and 0 there"), await CompareAsync(us));
         Assert.Equal(404, (await eu.SendAsync("POST", "/v1/sites/mars/compare")).Status);
+    }
+
+    [Fact]
+    public async Task Compare_brings_a_missing_deadline_and_counts_no_repair()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Two, eu, us);
+        await eu.SetAsync("k?ttl=1h", "{}");
+        await us.SeesAsync("k", "{}");
+        // Version 0.2.0 stored the record so.
+        var stored = Assert.Single(us.RowsOf(SystemTables.Versions));
+        var without = SharedRecord.Read(stored.Value) with { Expiries = Expiries.None };
+        await ProposeAsync(us, new Operation.Put(SystemTables.Versions, stored.Key, without.ToArray(), null));
+
+        Assert.Equal((0, "eu: the rows are the same; compared 1, repaired 0 here and 0 there"), await CompareAsync(us));
+        Assert.False(SharedRecord.Read(us.RowsOf(SystemTables.Versions)[0].Value).Expiries.IsEmpty);
     }
 
     [Theory]
