@@ -37,6 +37,9 @@ public static class EntryFormats
     /// </summary>
     public const byte OfCopiesApart = 5;
 
+    /// <summary>The oldest format whose readers stamp a site's writes with its spare origin.</summary>
+    public const byte OfSpareOrigin = 6;
+
     /// <summary>The oldest format whose readers know the roles and the passwords of tokens.</summary>
     public const byte OfRoles = 5;
 

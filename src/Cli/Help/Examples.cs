@@ -27,6 +27,7 @@ internal static class Examples
         ["table get"] = ["raftctl table get users"],
         ["table list"] = ["raftctl table list"],
         ["table share"] = ["raftctl table share orders --with us --conflicts newest", "raftctl table share accounts --with us --home us/=us"],
+        ["table join"] = ["raftctl table join orders"],
         ["table unshare"] = ["raftctl table unshare orders"],
         ["table home"] = ["raftctl table home accounts eu/=us"],
         ["site"] = ["raftctl site list"],

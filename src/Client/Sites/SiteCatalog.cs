@@ -19,6 +19,7 @@ public sealed class SiteCatalog
         await _dispatcher.SendAsync(_requests.Read("site.list", Path, ReadOptions.Default), cancellation), ClientJson.Default.SiteList);
 
     /// <summary>Gives this cluster the name by which others know it.</summary>
+    /// <remarks>A restored site talks to the other sites only after this.</remarks>
     /// <param name="name">The name: 1 to 64 letters, digits, <c>-</c>, <c>_</c> or <c>.</c>.</param>
     /// <param name="cancellation">Gives up.</param>
     public Task NameAsync(string name, CancellationToken cancellation = default) =>
@@ -83,6 +84,20 @@ public sealed class SiteCatalog
         found => found with { Home = new Dictionary<string, string>(found.Home ?? new Dictionary<string, string>(), StringComparer.Ordinal) { [prefix] = site } },
         force,
         cancellation);
+
+    /// <summary>Lets a table join that of the other sites, although the link waits for an operator's decision.</summary>
+    /// <remarks>Rows from an earlier sharing then merge, also those that another site has deleted since.</remarks>
+    /// <param name="table">The table.</param>
+    /// <param name="cancellation">Gives up.</param>
+    /// <exception cref="RaftClusterException">The table does not wait, or its sums would count twice.</exception>
+    public async Task JoinAsync(string table, CancellationToken cancellation = default)
+    {
+        var own = (await ListAsync(cancellation)).Name ?? throw new RaftClusterException(
+            new Problem { Code = "conflict", Title = "This cluster is no site.", Outcome = Outcome.NotApplied },
+            endpoint: null);
+        var body = JsonSerializer.SerializeToUtf8Bytes(new SiteBody(Join: table), ClientJson.Default.SiteBody);
+        await PutAsync(own, body, cancellation);
+    }
 
     /// <summary>Takes this cluster out of a table's sharing. Every site keeps its rows.</summary>
     /// <param name="table">The table.</param>
@@ -158,4 +173,4 @@ public sealed class SiteCatalog
         cancellation);
 }
 
-internal sealed record SiteBody(IReadOnlyList<string>? Urls = null, bool? Own = null);
+internal sealed record SiteBody(IReadOnlyList<string>? Urls = null, bool? Own = null, string? Join = null);

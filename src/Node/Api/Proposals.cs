@@ -32,18 +32,19 @@ internal static class Proposals
         RequestContext request, Change change, IdempotencyOptions? key, Deadline deadline, bool held = false)
     {
         var (node, options) = (request.Node, request.Options);
-        if (node.Sites is { IsNamed: false } sites)
-        {
-            held = false;
-            if (!await sites.WaitForNameAsync(deadline.Token))
-            {
-                return new Decision(new Proposal.NotLeader(), null);
-            }
-        }
-
         var isCurrent = false;
         while (true)
         {
+            // A leader that catches up may learn only then that its cluster is a site.
+            if (node.Sites is { IsNamed: false } sites)
+            {
+                held = false;
+                if (!await sites.WaitForNameAsync(deadline.Token))
+                {
+                    return new Decision(new Proposal.NotLeader(), null);
+                }
+            }
+
             var plan = request.RefusalUnlessKnown is { } elsewhere ? Plan.Refuse(elsewhere) : change.Prepare(request);
             if (plan.Refusal is { } refusal)
             {

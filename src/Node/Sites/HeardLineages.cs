@@ -6,6 +6,8 @@ namespace RaftCluster.Node.Sites;
 /// <param name="local">This cluster.</param>
 internal sealed class HeardLineages(LocalSite local)
 {
+    private readonly TableAdmission _admission = new(local);
+
     /// <summary>Each page has all tables, and most of them are as they were.</summary>
     private readonly Dictionary<string, (long Revision, ToldTable Told)> _noted = new(StringComparer.Ordinal);
 
@@ -18,9 +20,10 @@ internal sealed class HeardLineages(LocalSite local)
     /// <param name="mine">Its definition here; null for none.</param>
     /// <param name="copy">What was copied under that name; null for nothing.</param>
     /// <param name="site">The other site.</param>
+    /// <param name="own">This site's name.</param>
     /// <returns>Why its rows must stay there, or null; and whether the table here joins an older sharing.</returns>
     public (string? Refusal, bool Joins) Check(
-        ToldTable told, TableDefinition theirs, TableDefinition? mine, CopiedTable? copy, SiteRow site)
+        ToldTable told, TableDefinition theirs, TableDefinition? mine, CopiedTable? copy, SiteRow site, string own)
     {
         using var rows = local.Store.Read();
         var here = TableLineage.Of(TableLineage.Read(rows, told.Name).Text, mine?.Sharing ?? default);
@@ -28,6 +31,11 @@ internal sealed class HeardLineages(LocalSite local)
         if (Refuse(told, here, there, copy?.Here == here.Base ? copy.There : 0) is { } refusal)
         {
             return (refusal, false);
+        }
+
+        if (_admission.Refuse(new TableMeeting(site.Name, told, mine, theirs, here, there), own) is { } held)
+        {
+            return (held, false);
         }
 
         // A new table chooses the one that it joins. If two chose it, it would connect them.
@@ -72,7 +80,7 @@ internal sealed class HeardLineages(LocalSite local)
 
         if (both.ToText() != row.Text)
         {
-            _ = await local.ProposeAsync(both.ToReplace(table.Here, row.Revision), stop);
+            _ = await local.ProposeAsync(both.ToReplace(table.Here.Requirement!.Value, row.Revision), stop);
         }
 
         _noted[name] = (table.Here.Revision, told);

@@ -1,5 +1,4 @@
 using RaftCluster.Node.Tables;
-using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Sites;
@@ -12,8 +11,6 @@ internal sealed class HeardPage(LocalSite local, OwnSite own, List<LinkedTable> 
 {
     /// <summary>The transactions of a page are applied in entries of about this size.</summary>
     private const int MostBytes = 8 << 20;
-
-    private const int MostRenewals = 100;
 
     private readonly Dictionary<string, Table> _written = new(StringComparer.Ordinal);
     private readonly Dictionary<string, Table> _tables =
@@ -35,14 +32,8 @@ internal sealed class HeardPage(LocalSite local, OwnSite own, List<LinkedTable> 
     public bool Follows(string table) => _tables.ContainsKey(table);
 
     /// <summary>Takes the next changes.</summary>
-    public async Task AddAsync(ReadOnlyMemory<byte> changes, CancellationToken stop)
-    {
-        foreach (var leases in Add(changes).Chunk(MostRenewals))
-        {
-            _ = await local.ProposeAsync(
-                Transaction.Of([.. leases.Select(static id => new Operation.RenewExpiry(id))]), stop);
-        }
-    }
+    public Task AddAsync(ReadOnlyMemory<byte> changes, CancellationToken stop) =>
+        SharedLeases.RenewAsync(local, Add(changes), stop);
 
     /// <returns>The leases that must be renewed before the changes are applied.</returns>
     private HashSet<long> Add(ReadOnlyMemory<byte> changes)

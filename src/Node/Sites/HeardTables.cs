@@ -94,7 +94,9 @@ internal sealed class HeardTables(LocalSite local)
                 return default;
             }
 
-            var (apart, joins) = isFollowed ? default : _lineages.Check(told, theirs, known?.Definition, copy, site);
+            var (apart, joins) = isFollowed
+                ? default
+                : _lineages.Check(told, theirs, known?.Definition, copy, site, own.Name);
             if (apart is not null)
             {
                 return (null, new LinkFault(LinkReason.Definition, apart));

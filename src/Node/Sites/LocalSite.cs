@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Collections.Immutable;
 using System.Text;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Tables;
@@ -33,6 +34,9 @@ internal sealed record LocalSite(
 
     /// <inheritdoc cref="LostVersions.IsDiskLow"/>
     public Func<bool> IsDiskLow { get; init; } = static () => false;
+
+    /// <summary>The tables that a site shares with this one, as it said last; null until it was heard.</summary>
+    public Func<string, ImmutableArray<ToldTable>?> ToldBy { get; init; } = static _ => null;
 
     /// <summary>The cluster's clock, in microseconds since 1970.</summary>
     public long Now => SharedChanges.Now(Consensus.Clock);
@@ -122,6 +126,10 @@ internal sealed record LocalSite(
     /// <exception cref="LinkFault">It was not written, or may not have been.</exception>
     public Task<long> ProposeAsync(Transaction transaction, CancellationToken stop) =>
         ProposeAsync(transaction, EntryFormats.OfLeaderless, stop);
+
+    /// <summary>Writes this site's row with another <see cref="OwnSite.Origin"/>.</summary>
+    public Task WriteOriginAsync(Transaction transaction, CancellationToken stop) =>
+        ProposeAsync(transaction, EntryFormats.OfSpareOrigin, stop);
 
     /// <summary>
     /// Has entries applied by the second rules from now on. Nodes of older versions can't apply this one.

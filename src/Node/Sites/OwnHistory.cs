@@ -19,7 +19,7 @@ internal sealed class OwnHistory(LocalSite local)
     /// <returns>Whether it was set back.</returns>
     public async ValueTask<bool> RecoverAsync(OwnSite own, PageHead head, CancellationToken stop)
     {
-        if (_checked == (head.Confirmed, head.Mark) || !IsLost(head))
+        if ((head.IsIdRetired != true && _checked == (head.Confirmed, head.Mark)) || !IsLost(head))
         {
             _checked = (head.Confirmed, head.Mark);
             return false;
@@ -52,7 +52,8 @@ internal sealed class OwnHistory(LocalSite local)
     private bool IsLost(PageHead head)
     {
         using var rows = local.Store.Read();
-        return head.Confirmed > rows.Position.Revision
+        return head.IsIdRetired == true
+            || head.Confirmed > rows.Position.Revision
             || (head.Mark is { } mark && HistoryMark.Differ(mark, HistoryMark.Of(rows, mark.Revision)));
     }
 }

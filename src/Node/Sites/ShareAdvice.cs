@@ -29,6 +29,34 @@ internal static class ShareAdvice
         $"it has shared a table {table}, which has not joined the one here yet. If that lasts, 'raftctl site list' at "
         + $"{teller} says why";
 
+    /// <summary>The table here has rows from before its sharing, and this site has shared it earlier.</summary>
+    public static string OfOldRows(string table, bool hasSums)
+    {
+        var refill = $"To fill {table} anew, save its rows with 'raftctl row list {table} --json', and run 'raftctl "
+            + $"table unshare {table}' and 'raftctl table drop {table}' here. To keep the rows here instead, do that at "
+            + "the other sites";
+        return hasSums
+            ? $"the table {table} here has rows from an earlier sharing, whose sums would count twice. {refill}"
+            : $"the table {table} here has rows from an earlier sharing, and rows that were deleted since would come "
+                + $"back. {refill}. To merge the rows all the same, run 'raftctl table join {table}' here";
+    }
+
+    /// <summary>This cluster replaces a lost one, and has not heard a third site of the table.</summary>
+    public static string OfUnheardSite(string table, string site) =>
+        $"its {table} may be a table that the other sites have dropped, so this site first hears {site}: link the two "
+        + $"with 'raftctl site add'. If {site} is out of reach and the table is the right one, run 'raftctl table join "
+        + $"{table}' here";
+
+    /// <summary>Two other sites have two tables of one name, and this site knows neither.</summary>
+    public static string OfTwoTables(string table, string site) =>
+        $"its {table} and that of {site} are two tables, and this site joins neither until one is left: see 'raftctl "
+        + $"site list' at {site}";
+
+    /// <summary>A site was restored, and may be a copy that runs beside the original.</summary>
+    public static string OfRestored(string site) =>
+        $"{site} was restored from a backup or recovered, and talks to no other site yet. If that cluster replaces "
+        + $"{site}, stop the old one and run 'raftctl site name {site}' at the new one";
+
     /// <summary>Both tables are shared, and their definitions differ.</summary>
     public static string OfDifferent(string table, TableDefinition mine, TableDefinition theirs, string teller) =>
         mine.Conflicts == theirs.Conflicts

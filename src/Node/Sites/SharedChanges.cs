@@ -66,6 +66,7 @@ internal sealed class SharedChanges
         ])
         {
             Mark = site.Mark?.Revision == site.Position ? site.Mark : null,
+            IsIdRetired = site.HasRetired(asker),
             Round = site.Round,
             Compared = site.Compared,
             Without =

@@ -11,6 +11,8 @@ internal static class SharedLeases
     /// <summary>How far another site's clock is ahead before an alert says so, in microseconds.</summary>
     private const long UsualClockOffset = 1_000_000;
 
+    private const int MaximumRenewals = 100;
+
     /// <summary>
     /// The transaction that moves the deadline of the shared rows on a lease that a put has made. It is null for other
     /// leases, which cost no entry.
@@ -22,6 +24,41 @@ internal static class SharedLeases
             ? EntryCodec.EncodeTransaction(Transaction.Of(new Operation.RenewExpiry(id)))
             : null;
     }
+
+    /// <summary>Moves the deadlines of leases to a full term from now, in the log.</summary>
+    public static async Task RenewAsync(LocalSite local, IEnumerable<long> leases, CancellationToken stop)
+    {
+        foreach (var chunk in leases.Chunk(MaximumRenewals))
+        {
+            _ = await local.ProposeAsync(
+                Transaction.Of([.. chunk.Select(static id => new Operation.RenewExpiry(id))]), stop);
+        }
+    }
+
+    /// <summary>
+    /// Puts the keep-alives from before a sharing into the log. The other sites would end those rows at their first
+    /// deadlines.
+    /// </summary>
+    public static Task RenewKeptAliveAsync(LocalSite local, IEnumerable<LinkedTable> tables, CancellationToken stop)
+    {
+        if (local.Rules is null)
+        {
+            return Task.CompletedTask;
+        }
+
+        var names = tables.Select(static table => table.Here.Name).ToHashSet(StringComparer.Ordinal);
+        using var rows = local.Store.Read();
+        var leases = LeaseRecord.All(rows)
+            .Where(one => one.Lease is { Implicit: true, SharedId: 0 } && local.IsKeptAlive(one.Id))
+            .Select(static one => one.Id)
+            .Where(id => rows.RowsOfLease(id).Any(row => names.Contains(row.Table)))
+            .ToList();
+        return RenewAsync(local, leases, stop);
+    }
+
+    /// <summary>Whether a row of a table is on a lease that a client has made, which no other site can end.</summary>
+    public static bool HasRowOnClientLease(IRowReader rows, string table) => LeaseRecord.All(rows)
+        .Any(one => !one.Lease.Implicit && rows.RowsOfLease(one.Id).Any(row => row.Table == table));
 
     /// <summary>
     /// The lease of a row that another site has ended too early; 0 for none. Keep-alives before the sharing are not in

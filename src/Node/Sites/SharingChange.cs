@@ -93,6 +93,14 @@ internal static class SharingChange
         var (own, before) = (OwnSite.Read(rows)?.Name, known?.Definition);
         if (after.Sites.IsEmpty)
         {
+            if (!isForced && before is { Sites.IsEmpty: false } && SharedLeases.HasRowOnClientLease(rows, known!.Name))
+            {
+                return new Fault(
+                    "sites",
+                    "can't end while rows are on leases of this site's clients, since the other sites would keep those "
+                    + "rows for good: revoke the leases first, or unshare the table with --force");
+            }
+
             // With two sites the sharing ends for both, and no home is left behind.
             return !isForced && before is { Sites.Length: > 2 } && before.Homes.Any(home => home.Site == own)
                 ? new Fault(

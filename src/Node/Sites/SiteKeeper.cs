@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Collections.Immutable;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consistency;
 using RaftCluster.StateMachine;
@@ -29,6 +30,7 @@ internal sealed class SiteKeeper : IAsyncDisposable
     private readonly ConcurrentDictionary<string, (SiteLink Link, CancellationTokenSource Stop, Task Run)> _links = new(StringComparer.Ordinal);
     private readonly ConcurrentDictionary<string, long> _askedRounds = new(StringComparer.Ordinal);
     private readonly HomeKeeper _homes;
+    private readonly SpareOrigin _origin;
     private readonly Task _run;
     private ulong? _id;
 
@@ -37,7 +39,11 @@ internal sealed class SiteKeeper : IAsyncDisposable
     /// <param name="log">Told how the links are.</param>
     public SiteKeeper(LocalSite local, NodeOptions options, ILogger log)
     {
-        (_local, _options, _log, Client) = (local, options, log, new SiteClient(options));
+        _local = local with { ToldBy = ToldBy };
+        _options = options;
+        _log = log;
+        _origin = new SpareOrigin(local);
+        Client = new SiteClient(options);
         if (FindNewIdentity() is null)
         {
             _named.SetResult();
@@ -56,8 +62,11 @@ internal sealed class SiteKeeper : IAsyncDisposable
     /// <summary>For how long history is kept for a site that has not confirmed it.</summary>
     public TimeSpan BacklogLimit => _options.SiteBacklog;
 
-    /// <summary>False until a restored site has its new id. With the old one, a write would claim to have seen what the restore lost.</summary>
-    public bool IsNamed => _named.Task.IsCompleted;
+    /// <summary>
+    /// False until a restored site has its new id, and one that has started its <see cref="SpareOrigin"/>. Before
+    /// that, a write would claim to have seen what the site has lost.
+    /// </summary>
+    public bool IsNamed => _named.Task.IsCompleted && _origin.IsSafe();
 
     /// <summary>Whether this node keeps the links.</summary>
     public bool Leads => _local.Consensus.LedTerm != 0;
@@ -69,7 +78,8 @@ internal sealed class SiteKeeper : IAsyncDisposable
         if (!IsNamed)
         {
             Wake();
-            await _named.Task.WaitAsync(cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.WhenAll(_named.Task, _origin.Decided).WaitAsync(cancellation)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         return IsNamed;
@@ -165,6 +175,7 @@ internal sealed class SiteKeeper : IAsyncDisposable
     private async Task KeepAsync(CancellationToken over)
     {
         await NameAsync(over);
+        await _origin.TakeAsync(over);
         string[] wanted;
         var before = _id;
         using (var rows = _local.Store.Read())
@@ -196,9 +207,13 @@ internal sealed class SiteKeeper : IAsyncDisposable
         }
 
         await _homes.KeepAsync(over);
+        await _origin.ReleaseAsync(SettledOf, over);
     }
 
     private PageHead? SettledOf(string site) => _links.TryGetValue(site, out var link) ? link.Link.State.Settled : null;
+
+    private ImmutableArray<ToldTable>? ToldBy(string site) =>
+        _links.TryGetValue(site, out var link) && link.Link.State is { Heard: not null } state ? state.Told : null;
 
     private async Task NameAsync(CancellationToken over)
     {
@@ -228,7 +243,12 @@ internal sealed class SiteKeeper : IAsyncDisposable
             return null;
         }
 
-        return WithFormat(OwnSite.For(name, _options.ClusterId, own)).ToReplace(rows);
+        // A restored cluster may be a copy for a test, which must not touch the live sites.
+        var naming = WithFormat(OwnSite.For(name, _options.ClusterId, own)).ToReplace(rows);
+        var suspensions = SiteRow.ReadAll(rows).Others
+            .Where(_ => own is not null)
+            .Select(static site => (site with { IsSuspended = true }).ToPut());
+        return naming with { Then = [.. naming.Then, .. suspensions] };
     }
 
     /// <summary>The transaction that notes which pages this site takes; null when its row says that already.</summary>

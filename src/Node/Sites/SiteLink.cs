@@ -68,6 +68,11 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
     private async Task StepAsync(CancellationToken stop)
     {
         var (own, site) = Read();
+        if (site.IsSuspended)
+        {
+            throw new LinkFault(LinkReason.Here, ShareAdvice.OfRestored(own.Name));
+        }
+
         _cursor = _cursor.Row == site.Revision
             ? _cursor
             : (site.Revision, site.Position + 1, false, local.Time.GetTimestamp(), site.Mark);
@@ -82,6 +87,14 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         {
             LogSetBack(log, name);
             return;
+        }
+
+        if (head.IsIdRetired is not null && site.HasRetired(head.Site.Id))
+        {
+            throw new LinkFault(
+                LinkReason.OtherSite,
+                "it shows an id that it has given up: its folders were set back. It takes a new id when it hears this "
+                + "site");
         }
 
         if (!HistoryMark.Differ(_cursor.Mark, head.Before)
@@ -160,9 +173,8 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
 
         State = State with { Settled = null };
         _ = await local.ApplyAsync(
-            site with
+            site.WithId(head.Site.Id) with
             {
-                Id = head.Site.Id,
                 Lineage = head.Site.Lineage,
                 Position = head.Revision,
                 Mark = null,
@@ -175,6 +187,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
     {
         if (_copy is not { } copy || !copy.IsOf(site, tables) || (revision ?? copy.Revision) != copy.Revision)
         {
+            await SharedLeases.RenewKeptAliveAsync(local, tables, stop);
             _copy = copy = new TableTransfer(
                 local, site.Id, revision ?? head.Revision, tables.ConvertAll(static table => table.Copy),
                 Math.Max(1, tables.Max(static table => table.Here.Definition.Sites.Length) - 1));

@@ -89,6 +89,12 @@ internal sealed record PageHead(
     /// </summary>
     public HistoryMark? Mark { get; init; }
 
+    /// <summary>
+    /// Whether the asking site has shown an id that it gave up earlier. Null from a site before 0.4.0, which would not
+    /// take a new id for that reason either.
+    /// </summary>
+    public bool? IsIdRetired { get; init; }
+
     /// <summary>In the first page of a table: a record with all that its forgotten tombstones had seen.</summary>
     public byte[]? Forgotten { get; init; }
 

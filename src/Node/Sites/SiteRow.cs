@@ -23,6 +23,8 @@ internal sealed record SiteRow(
     long Confirmed = 0,
     byte Format = PageFormats.First)
 {
+    private const int MaximumFormerIds = 16;
+
     /// <summary>Its transaction at <see cref="Position"/>; null when it has not said.</summary>
     public HistoryMark? Mark { get; init; }
 
@@ -31,6 +33,13 @@ internal sealed record SiteRow(
 
     /// <summary>What the last comparison with it found; null for none.</summary>
     public ComparedRows? Compared { get; init; }
+
+    /// <summary>Its last ids before <see cref="Id"/>; null for none. Only a set-back site shows one again.</summary>
+    public ImmutableArray<ulong>? FormerIds { get; init; }
+
+    /// <summary>Whether this cluster was restored, and nobody has said yet that it may talk to that site.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsSuspended { get; init; }
 
     /// <summary>Its name: the row's key.</summary>
     [JsonIgnore]
@@ -69,6 +78,14 @@ internal sealed record SiteRow(
         rows.Get(SystemTables.Sites, Encoding.UTF8.GetBytes(name), rows.Position.Revision) is { } row
             ? Of(rows, row)
             : null;
+
+    /// <summary>Whether the site has given up an id.</summary>
+    public bool HasRetired(ulong id) => id != Id && FormerIds?.Contains(id) == true;
+
+    /// <summary>The site under the id that it has now.</summary>
+    public SiteRow WithId(ulong id) => Id == 0 || Id == id
+        ? this with { Id = id }
+        : this with { Id = id, FormerIds = [.. (FormerIds ?? []).Append(Id).TakeLast(MaximumFormerIds)] };
 
     /// <summary>Writes its row. A list that stands apart stays as it is.</summary>
     public Operation ToPut() => new Operation.Put(
@@ -139,6 +156,9 @@ internal sealed record OwnSite(
     /// <summary>The rules by which its entries are applied: 2 once expiry belongs to versions; null before.</summary>
     public int? Rules { get; init; }
 
+    /// <summary>The <see cref="SpareOrigin"/> that stamps its writes in the place of its id; null for none.</summary>
+    public ulong? Origin { get; init; }
+
     /// <summary>The key of its row. No site can be called so.</summary>
     public static ReadOnlySpan<byte> Key => "$own"u8;
 
@@ -153,7 +173,12 @@ internal sealed record OwnSite(
 #if CHAOS
         id = Mutant.Is(SiteMutants.KeepOldId) ? known?.Id ?? id : id;
 #endif
-        return known?.Name != name ? new OwnSite(name, id, id, cluster) : known.Cluster == cluster ? known : known with { Id = id, Cluster = cluster };
+        if (known?.Name != name)
+        {
+            return new OwnSite(name, id, id, cluster);
+        }
+
+        return known.Cluster == cluster ? known : known with { Id = id, Cluster = cluster, Origin = null };
     }
 
     /// <summary>Writes its row, unless somebody has written that since a view.</summary>

@@ -29,6 +29,10 @@ internal sealed record TableLineage(
     [JsonIgnore]
     public bool IsNew => Merged.IsEmpty;
 
+    /// <summary>Whether an operator has let it join another site's table: see <see cref="TableAdmission"/>.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool MayJoin { get; init; }
+
     /// <summary>The text of a table's row, and its revision; null and 0 for none.</summary>
     public static (string? Text, long Revision) Read(IRowReader rows, string table) =>
         rows.Get(SystemTables.Lineages, Encoding.UTF8.GetBytes(table), rows.Position.Revision) is { } row
@@ -65,6 +69,10 @@ internal sealed record TableLineage(
     /// <summary>Whether both stand for the same table.</summary>
     public bool IsSameTable(TableLineage other) => Members().Intersect(other.Members()).Any();
 
+    /// <summary>Whether an earlier sharing of this site had merged with the other's table.</summary>
+    public bool WasPartOf(TableLineage other) =>
+        Left.Select(static left => left.Base).Intersect(other.Members()).Any();
+
     /// <summary>Whether this site has left the other's table, and was not let in again.</summary>
     /// <param name="other">The table at the other site.</param>
     /// <param name="follows">The base origin of this site that the other follows; 0 for none.</param>
@@ -81,17 +89,17 @@ internal sealed record TableLineage(
 
     /// <summary>The lineage once the other's rows may come.</summary>
     public TableLineage With(TableLineage other) =>
-        this with { Merged = [.. Members().Union(other.Members()).Take(MostKept)] };
+        this with { Merged = [.. Members().Union(other.Members()).Take(MostKept)], MayJoin = false };
 
     /// <summary>The text of its row.</summary>
     public string ToText() => JsonSerializer.Serialize(this, SiteJson.Default.TableLineage);
 
     /// <summary>Writes its row, unless the row or the table has changed since they were read.</summary>
-    public Transaction ToReplace(Table table, long revision)
+    public Transaction ToReplace(TableRequirement table, long revision)
     {
-        var key = Encoding.UTF8.GetBytes(table.Name);
+        var key = Encoding.UTF8.GetBytes(table.Table);
         return new Transaction(
-            [table.Requirement!.Value],
+            [table],
             [Condition.OnNumber(SystemTables.Lineages, key, ConditionSubject.Revision, Comparison.Equal, revision)],
             [new Operation.Put(SystemTables.Lineages, key, Encoding.UTF8.GetBytes(ToText()), SystemTables.ContentType)],
             []);

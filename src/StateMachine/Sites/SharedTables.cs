@@ -19,7 +19,7 @@ internal sealed class SharedTables
     /// <summary>The name of this cluster's site; null before it has one.</summary>
     public string? Name => _name;
 
-    /// <summary>The id of this cluster; 0 before it has one.</summary>
+    /// <summary>The id of this cluster, or the spare origin that stands for it; 0 before it has one.</summary>
     public ulong Origin { get; private set; }
 
     /// <summary>
@@ -94,7 +94,10 @@ internal sealed class SharedTables
             using var json = JsonDocument.ParseValue(ref reader);
             _name = json.RootElement.GetProperty("name").GetString();
             HasSecondRules = json.RootElement.TryGetProperty("rules", out var rules) && rules.GetInt32() >= 2;
-            Origin = ulong.Parse(json.RootElement.GetProperty("id").GetString()!, NumberStyles.AllowHexSpecifier, NumberFormatInfo.InvariantInfo);
+            var origin = json.RootElement.TryGetProperty("origin", out var spare)
+                ? spare
+                : json.RootElement.GetProperty("id");
+            Origin = ulong.Parse(origin.GetString()!, NumberStyles.AllowHexSpecifier, NumberFormatInfo.InvariantInfo);
         }
     }
 }

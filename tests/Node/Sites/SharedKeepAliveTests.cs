@@ -171,14 +171,15 @@ public sealed class SharedKeepAliveTests
     [InlineData("newest", true)]
     [InlineData("merge", true)]
     [InlineData("newest", false)]
-    public async Task Row_kept_alive_before_the_sharing_outlives_its_first_deadline(string rule, bool isDue)
+    public async Task Row_kept_alive_outside_the_log_outlives_its_first_deadline(string rule, bool isDue)
     {
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");
         await eu.WriteAsync("PUT", Table, "{}");
         await eu.SetAsync("k?ttl=1h", """{"n":1}""");
-        await eu.WriteAsync("PUT", $"/v1/leases/{LeaseOf(eu).Id}");
         await ShareAsync($$"""{"sites":["eu","us"],"conflicts":"{{rule}}"}""", eu, us);
+        // This keep-alive is not in the log, as those beside sites of 0.2.0.
+        await eu.Leases.KeepAliveAsync(LeaseOf(eu).Id, TestContext.Current.CancellationToken);
         await CutAsync(eu, us);
         await us.WriteAsync("DELETE", $"/v1/leases/{LeaseOf(us).Id}");
         await us.SetAsync("behind", "{}");
@@ -229,6 +230,25 @@ public sealed class SharedKeepAliveTests
         cost.Add(EntryReader.ReadAlone(EntryCodec.EncodeTransaction(clearing)));
 
         Assert.Equal(times, cost.Bytes / Length);
+    }
+
+    [Theory]
+    [InlineData("newest")]
+    [InlineData("merge")]
+    public async Task Keep_alive_before_the_sharing_moves_the_deadline_at_other_sites(string rule)
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await eu.WriteAsync("PUT", Table, "{}");
+        await eu.SetAsync("k?ttl=1h", """{"n":1}""");
+        var (id, first) = LeaseOf(eu);
+        Advance(eu, 1_000_000);
+        await eu.WriteAsync("PUT", $"/v1/leases/{id}");
+
+        await ShareAsync($$"""{"sites":["eu","us"],"conflicts":"{{rule}}"}""", eu, us);
+        await MeetAsync(eu, us);
+
+        Assert.True(LeaseOf(us).Expiry.Deadline >= first.Deadline + 1_000_000);
     }
 
     /// <summary>Gives a site's entries later times. Its timers do not notice.</summary>

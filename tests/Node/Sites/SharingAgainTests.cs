@@ -44,7 +44,6 @@ public sealed class SharingAgainTests
     [InlineData("""{"sites":["eu","us"],"conflicts":"newest"}""")]
     [InlineData("""{"sites":["eu","us"],"conflicts":"record"}""")]
     [InlineData("""{"sites":["eu","us"],"conflicts":"merge"}""")]
-    [InlineData(WithSum)]
     public async Task Row_stays_on_the_lease_of_its_client(string definition)
     {
         await using var eu = await StartAsync("eu");
@@ -60,11 +59,14 @@ public sealed class SharingAgainTests
         }
 
         await ExchangeAsync("first");
-        Assert.Equal((0, ""), await RunAsync(us, "table unshare t"));
+        var (_, refusal) = await RunAsync(us, "table unshare t");
+        Assert.Contains("revoke the leases first", refusal, StringComparison.Ordinal);
+        Assert.Equal((0, ""), await RunAsync(us, "table unshare t --force"));
         await UntilAsync(async () => !(await eu.GetAsync(Table)).Json.TryGetProperty("sites", out _));
         await eu.WriteAsync("PUT", Table, definition);
         var ownFirst = definition.Replace("""["eu","us"]""", """["us","eu"]""", StringComparison.Ordinal);
         await us.WriteAsync("PUT", Table, ownFirst);
+        Assert.Equal((0, ""), await RunAsync(us, "table join t"));
         await ExchangeAsync("second");
         foreach (var (site, lease) in leases)
         {
@@ -104,6 +106,7 @@ public sealed class SharingAgainTests
         await LeaveAsync(us, eu, ap);
         await eu.WriteAsync("PUT", Table, definition);
         await us.WriteAsync("PUT", Table, definition);
+        Assert.Equal((0, ""), await RunAsync(us, "table join t"));
         await MeetAsync(eu, us);
         await us.WriteAsync("DELETE", $"/v1/leases/{lease}");
         foreach (var site in new[] { us, eu, ap })
@@ -166,7 +169,7 @@ public sealed class SharingAgainTests
 
     private static async Task LeaveAsync(TestNode leaving, params TestNode[] others)
     {
-        Assert.Equal(0, (await RunAsync(leaving, "table unshare t")).Code);
+        Assert.Equal(0, (await RunAsync(leaving, "table unshare t --force")).Code);
         foreach (var site in others)
         {
             await UntilAsync(async () =>

@@ -67,6 +67,8 @@ public sealed class SuccessorTests
 
         await us.WriteAsync("PUT", Table, Unshared);
         await us.WriteAsync("PUT", Table, Two);
+        await SaysAsync(us, eu, "raftctl table join t");
+        await us.WriteAsync("PUT", "/v1/sites/us", """{"join":"t"}""");
         await eu.SeesAsync("old", "{}");
         await us.SeesAsync("new", "{}");
     }
@@ -100,7 +102,7 @@ public sealed class SuccessorTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Empty_site_in_place_of_a_lost_one_joins_one_table_alone(bool meetsOldFirst)
+    public async Task Empty_site_in_place_of_a_lost_one_joins_no_dropped_table(bool meetsOldFirst)
     {
         await using var us = await StartAsync("us");
         await using var ap = await StartAsync("ap");
@@ -117,14 +119,18 @@ public sealed class SuccessorTests
         await using var eu = await StartAsync("eu");
         await us.WriteAsync("DELETE", "/v1/sites/eu");
         await ap.WriteAsync("DELETE", "/v1/sites/eu");
-        var (first, second, key) = meetsOldFirst ? (ap, us, "old") : (us, ap, "new");
+        var (first, second) = meetsOldFirst ? (ap, us) : (us, ap);
         await LinkAsync(eu, first);
-        await eu.SeesAsync(key, "{}");
+        await SaysAsync(eu, first, $"first hears {OwnOf(second).Name}");
 
         await LinkAsync(eu, second);
-        await SaysAsync(eu, second, "raftctl table unshare t");
-        await SaysAsync(second, eu, "raftctl table unshare t");
-        Assert.Equal((key, "new", "old"), (KeysOf(eu), KeysOf(us), KeysOf(ap)));
+        await SaysAsync(eu, first, "joins neither");
+        await SaysAsync(eu, second, "joins neither");
+        Assert.Equal(404, (await eu.GetAsync(Table)).Status);
+
+        await DropAsync(ap);
+        await eu.SeesAsync("new", "{}");
+        Assert.Equal("new", KeysOf(eu));
     }
 
     [Fact]
@@ -333,9 +339,6 @@ public sealed class SuccessorTests
 
     private static async Task<string> RefusedAsync(TestNode site) =>
         (await site.LinkStateAsync()).GetProperty("refused").GetRawText();
-
-    private static Task SaysAsync(TestNode site, TestNode other, string words) =>
-        UntilAsync(async () => (await site.WhyItWaitsAsync(other))?.Contains(words, StringComparison.Ordinal) == true);
 
     private static async Task ShareOldAsync(string definition, params TestNode[] sites)
     {

@@ -56,6 +56,10 @@ internal static class TestSites
         (await site.GetAsync("/v1/sites")).Json.GetProperty("items").EnumerateArray()
         .Single(link => link.GetProperty("name").GetString() == OwnOf(other).Name).GetProperty("waits").GetString();
 
+    /// <summary>Waits until a site's link to another one waits, and says so with these words.</summary>
+    public static Task SaysAsync(TestNode site, TestNode other, string words) =>
+        UntilAsync(async () => (await site.WhyItWaitsAsync(other))?.Contains(words, StringComparison.Ordinal) == true);
+
     public static string UrlsOf(TestNode site) => $$"""{"urls":["{{site.Self.Url.GetLeftPart(UriPartial.Authority)}}"]}""";
 
     public static async Task WriteAsync(this TestNode site, string verb, string target, string? body = null, params string[] headers)
@@ -131,6 +135,8 @@ internal static class TestSites
     {
         var site = await StartAsync("us");
         await ProposeAsync(site, [.. rows]);
+        // A real node takes no request before a restored site has its new id.
+        await UntilAsync(() => Task.FromResult(OwnOf(site).Cluster == TestNode.ClusterId));
         return site;
     }
 

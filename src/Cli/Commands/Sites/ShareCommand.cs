@@ -79,7 +79,8 @@ internal static class ShareCommand
         var name = Table();
         var force = new Option<bool>("--force")
         {
-            Description = "Leaves though this site is a home. Its writes that are still on their way stay here.",
+            Description = "Leaves though this site is a home, or has rows on its clients' leases. "
+                + "Its writes that are still on their way stay here.",
         };
         var command = new Command(
             "unshare", "Ends the sharing of a table in this cluster. Its rows stay, here and there.")
@@ -95,6 +96,22 @@ internal static class ShareCommand
                     terminal, table, before, "to share it with them again, PUT a definition that states them");
             }
 
+            return ExitCodes.Ok;
+        }));
+        return command;
+    }
+
+    internal static Command Join(Terminal terminal, GlobalOptions globals)
+    {
+        var name = Table();
+        var command = new Command(
+            "join",
+            "Lets a table join that of the other sites when 'raftctl site list' asks you to decide.\n"
+            + "Rows from an earlier sharing then merge, also those that another site has deleted since.")
+        { name };
+        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
+        {
+            await client.Sites.JoinAsync(context.Parsed.GetRequiredValue(name), context.Cancellation);
             return ExitCodes.Ok;
         }));
         return command;
@@ -128,7 +145,7 @@ internal static class ShareCommand
                 "table-conflict",
                 $"the column {sum.Name} is a sum: if another site has rows of {sharing.Table} too, their values add up",
                 "Drop the table at all sites but one, and share it there with --add-sums: the others copy it. "
-                + "To add the values up, use --add-sums at each site")
+                + "To add up the values of tables that were never shared, use --add-sums at each site")
             : null;
 
     private static async Task WarnAsync(Terminal terminal, Sharing sharing)
@@ -138,8 +155,8 @@ internal static class ShareCommand
         {
             await terminal.Error.WriteLineAsync(
                 $"raftctl: the rows of {table} have no times yet. Where another site has other values, the newer "
-                + $"ones may lose: see 'raftctl conflict list {table}'. Rows that another site has deleted can come "
-                + "back");
+                + $"ones may lose: see 'raftctl conflict list {table}'. If this site has shared the table before, "
+                + "'raftctl site list' may ask you to decide");
         }
 
         if (sharing.DropsRules)

@@ -50,7 +50,9 @@ internal static class SiteCommand
     private static Command Name(Terminal terminal, GlobalOptions globals)
     {
         var name = Site();
-        var command = new Command("name", "Gives this cluster the name by which others know it.") { name };
+        var command = new Command(
+            "name", "Gives this cluster the name by which others know it, or says that a restored one is that site.")
+        { name };
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
             await client.Sites.NameAsync(context.Parsed.GetRequiredValue(name), context.Cancellation);

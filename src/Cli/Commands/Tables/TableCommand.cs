@@ -25,6 +25,7 @@ internal static class TableCommand
         PlacementCommand.Holders(terminal, globals),
         ShareCommand.Share(terminal, globals),
         ShareCommand.Unshare(terminal, globals),
+        ShareCommand.Join(terminal, globals),
         ShareCommand.Home(terminal, globals),
     };
 

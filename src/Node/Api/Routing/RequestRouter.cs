@@ -124,7 +124,14 @@ internal static class RequestRouter
             };
         }
 
-        return SiteRow.Read(rows, home) is { } site ? route with { Site = site } : route with
+        var site = SiteRow.Read(rows, home);
+        if (own is not null && (own.Cluster != request.Node.Options.ClusterId || site is { IsSuspended: true }))
+        {
+            var why = $"the row is written at the site {home}; nothing was done: {ShareAdvice.OfRestored(own.Name)}";
+            return route with { Refusal = HomeWrite.Away(why) };
+        }
+
+        return site is not null ? route with { Site = site } : route with
         {
             Refusal = HomeWrite.Away(
                 $"the site {home}, where the row is written, is not linked with this one: 'raftctl site add "

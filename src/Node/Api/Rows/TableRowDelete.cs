@@ -29,7 +29,8 @@ internal sealed class TableRowDelete(string table, RowWrite delete) : Write
         : delete.Prepare(request);
 
     /// <inheritdoc/>
-    public override ReadOnlyMemory<byte> Ahead(RequestContext request) => HasLeader(request) == true ? delete.Ahead(request) : default;
+    public override ReadOnlyMemory<byte> Ahead(RequestContext request) =>
+        HasLeader(request) == true && request.Node.Sites?.IsNamed != false ? delete.Ahead(request) : default;
 
     /// <inheritdoc/>
     public override async ValueTask<bool> CanConcludeAsync(RequestContext request, Outcome outcome, Deadline deadline)

@@ -93,6 +93,11 @@ internal sealed class SiteChanges(
             return new Problem(ProblemCode.NotCaughtUp, "this site was restored, and has no new id yet") { Retryable = true };
         }
 
+        if (site.IsSuspended)
+        {
+            return new Problem(ProblemCode.Conflict, ShareAdvice.OfRestored(own.Name));
+        }
+
         if (site.Id != 0 && (lineage ?? site.Lineage) != site.Lineage)
         {
             return new Problem(

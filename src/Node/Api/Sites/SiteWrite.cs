@@ -37,14 +37,18 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
         // The link may move its position meanwhile. To set it back does no harm: changes that come twice change nothing.
         var put = urls.IsEmpty
             ? OwnSite.For(name, request.Node.Options.ClusterId, own).ToPut()
-            : ((known ?? new SiteRow(urls, 0, [])) with { Name = name, Urls = urls }).ToPut();
-        return Plan.Propose(EntryCodec.EncodeTransactionOf(EntryFormats.OfLeaderless, Transaction.Of(put)));
+            : ((known ?? new SiteRow(urls, 0, [])) with { Name = name, Urls = urls, IsSuspended = false }).ToPut();
+        // Who names a restored cluster says that it is that site.
+        var resumed = others.Where(other => urls.IsEmpty && other.IsSuspended)
+            .Select(static other => (other with { IsSuspended = false }).ToPut());
+        return Plan.Propose(
+            EntryCodec.EncodeTransactionOf(EntryFormats.OfLeaderless, Transaction.Of([put, .. resumed])));
     }
 
     /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome)
     {
-        if (outcome is not Outcome.Transacted { Results: [OperationResult.Written written] } done)
+        if (outcome is not Outcome.Transacted { Results: [OperationResult.Written written, ..] } done)
         {
             throw new InvariantException($"no answer for {outcome}");
         }

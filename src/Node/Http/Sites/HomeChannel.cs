@@ -89,6 +89,11 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
         SiteRow site, string method, string target, List<(string Name, string? Value)> headers, Deadline deadline,
         bool readsVersion = false)
     {
+        if (site.IsSuspended)
+        {
+            return new HomeReply(HomeOutcome.Unsent, "to which this restored site does not talk yet");
+        }
+
         var why = "it does not answer in time";
         var client = call.Api.Sites!.Client;
         var isWrite = !HttpMethods.IsGet(method) && !HttpMethods.IsHead(method);

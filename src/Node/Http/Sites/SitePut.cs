@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Http.Sites;
 
 /// <summary>
 /// <c>PUT /v1/sites/{name}</c>: <c>{"urls":["http://us1:8001"]}</c> says where another site is, <c>{"own":true}</c> that this cluster is
-/// called so.
+/// called so, and <c>{"join":"orders"}</c> that a table of this cluster may join that of the others.
 /// </summary>
 internal static class SitePut
 {
@@ -27,18 +27,21 @@ internal static class SitePut
         using (request)
         {
             ImmutableArray<Uri> urls = [];
-            if (problem is null && Read(request!.Json, out urls) is { } fault)
+            string? joined = null;
+            if (problem is null && Read(request!.Json, out urls, out joined) is { } fault)
             {
                 problem = Refusals.OfInput(fault);
             }
 
-            await (problem is not null ? call.RefuseAsync(problem) : WritePath.RunAsync(call, new SiteWrite(name, urls), request!.Body));
+            Write write = joined is null ? new SiteWrite(name, urls) : new TableJoin(name, joined);
+            await (problem is not null ? call.RefuseAsync(problem) : WritePath.RunAsync(call, write, request!.Body));
         }
     }
 
-    private static Fault? Read(JsonElement json, out ImmutableArray<Uri> urls)
+    private static Fault? Read(JsonElement json, out ImmutableArray<Uri> urls, out string? joined)
     {
         urls = [];
+        joined = null;
         if (json.ValueKind != JsonValueKind.Object || json.GetPropertyCount() != 1)
         {
             return new Fault("", "is {\"urls\":[\"http://host:port\"]} for another site, or {\"own\":true}");
@@ -48,6 +51,12 @@ internal static class SitePut
         if (member.Name == "own")
         {
             return member.Value.ValueKind == JsonValueKind.True ? null : new Fault("own", "is true");
+        }
+
+        if (member.Name == "join")
+        {
+            joined = member.Value.ValueKind == JsonValueKind.String ? member.Value.GetString()! : "";
+            return TableNames.IsValid(joined) ? null : new Fault("join", $"is the name of a table: {TableNames.Form}");
         }
 
         if (member.Name != "urls" || member.Value.ValueKind != JsonValueKind.Array || member.Value.GetArrayLength() is 0 or > MostUrls)

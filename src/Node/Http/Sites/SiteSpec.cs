@@ -13,7 +13,8 @@ internal static class SiteSpec
 
     private static readonly Schema _newSite = Named("NewSite", OneOf(
         ObjectOf(Required("urls", ArrayOf(Url).Between(1, SitePut.MostUrls), "The HTTP APIs of its nodes.")).Closed(),
-        ObjectOf(Required("own", Exactly(true), "This cluster is called so.")).Closed()));
+        ObjectOf(Required("own", Exactly(true), "This cluster is called so.")).Closed(),
+        ObjectOf(Required("join", Text, "This table of this cluster may join that of the other sites.")).Closed()));
 
     public static EndpointSpec List() => new("listSites", "The clusters that share tables with this one, and how far each has been heard.")
     {

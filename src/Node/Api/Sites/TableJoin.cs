@@ -1,0 +1,58 @@
+using RaftCluster.Node.Sites;
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>Lets a table join the other sites' one, although <see cref="TableAdmission"/> holds it back.</summary>
+/// <param name="site">This cluster's name, as the caller states it.</param>
+/// <param name="table">The table.</param>
+internal sealed class TableJoin(string site, string table) : Write
+{
+    /// <inheritdoc/>
+    public override Plan Prepare(RequestContext request)
+    {
+        using var rows = request.Node.Store.Read();
+        var own = OwnSite.Read(rows);
+        if (own?.Name != site)
+        {
+            return Refuse($"{site} is not this cluster's own name");
+        }
+
+        var found = request.Node.Definitions.Find(rows, table, rows.Position.Revision);
+        var (text, revision) = TableLineage.Read(rows, table);
+        var lineage = TableLineage.Of(text, found?.Definition.Sharing ?? default);
+        if (found is { Definition.Sites.IsEmpty: true })
+        {
+            return Refuse($"{table} is not shared: run 'raftctl table share' first");
+        }
+
+        if (own.Rules is null || !lineage.IsNew)
+        {
+            return Refuse($"{table} does not wait to join another site's table");
+        }
+
+        if (found is not null && MergeDefinition.HasSums(found.Definition) && !lineage.Left.IsEmpty
+            && TableAdmission.HasOldRows(rows, table, found.Definition.Sharing))
+        {
+            return Refuse(ShareAdvice.OfOldRows(table, hasSums: true));
+        }
+
+        var unchanged = new TableRequirement(table, found?.Revision ?? 0);
+        var join = (lineage with { MayJoin = true }).ToReplace(unchanged, revision);
+        return Plan.Propose(EntryCodec.EncodeTransactionOf(EntryFormats.OfSharedExpiry, join));
+    }
+
+    /// <inheritdoc/>
+    public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
+    {
+        Outcome.Transacted { Succeeded: true, Results: [OperationResult.Written written] } done =>
+            new Result.Written(done.Revision, written.Version, WasThere: true),
+        Outcome.Transacted => new Result.Refused(
+            new Problem(ProblemCode.Conflict, $"{table} has joined another site's table meanwhile; nothing was done")),
+        _ => throw new InvariantException($"no answer for {outcome}"),
+    };
+
+    private static Plan Refuse(string why) =>
+        Plan.Refuse(new Problem(ProblemCode.Conflict, $"{why}; nothing was done"));
+}

@@ -1,0 +1,120 @@
+using System.Text;
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Sites;
+
+namespace RaftCluster.Node.Sites;
+
+/// <summary>
+/// Holds back a table that has merged with nothing yet, where joining another site's table could bring deleted rows
+/// back. The other sites take nothing from such a table before it has joined theirs.
+/// </summary>
+/// <param name="local">This cluster.</param>
+internal sealed class TableAdmission(LocalSite local)
+{
+    /// <summary>Finding no old row takes a scan of the table, and each page asks again.</summary>
+    private readonly Dictionary<string, (ulong Base, bool HasOldRows)> _scanned = new(StringComparer.Ordinal);
+
+    /// <summary>Why the table here may not join the other one now; null when it may.</summary>
+    /// <param name="meeting">The two tables.</param>
+    /// <param name="own">This site's name.</param>
+    public string? Refuse(TableMeeting meeting, string own)
+    {
+        if (!meeting.Here.IsNew || meeting.Here.IsSameTable(meeting.There))
+        {
+            return null;
+        }
+
+        var isCopiedThere = meeting.Told.Follows != 0 && meeting.Told.Follows == meeting.Here.Base;
+        return isCopiedThere ? null : RefuseOldRows(meeting, own) ?? RefuseDropped(meeting, own);
+    }
+
+    /// <summary>Whether a table has a row that is older than its sharing.</summary>
+    public static bool HasOldRows(IRowReader rows, string table, TableSharing sharing) =>
+        rows.Range(table, KeyRange.All, rows.Position.Revision).Any(row => row.Created <= sharing.Since);
+
+    private static bool IsOfSite(ulong origin, string site) =>
+        SiteNames.AreOfOneSite(origin, SiteNames.HashOf(site) << 32);
+
+    /// <summary>
+    /// An unshared table has no tombstones and no stamps. So nobody can tell its rows from those that were deleted
+    /// since, nor its sums from those that the others have counted.
+    /// </summary>
+    private string? RefuseOldRows(TableMeeting meeting, string own)
+    {
+        if (meeting.Mine is not { Sites.IsEmpty: false } mine)
+        {
+            return null;
+        }
+
+        var hasSums = MergeDefinition.HasSums(mine);
+        var knownThere = meeting.There.Merged.Concat(meeting.There.Left.Select(static left => left.Base));
+        var hasSharedBefore = !meeting.Here.Left.IsEmpty || knownThere.Any(origin => IsOfSite(origin, own));
+        if (!hasSharedBefore || (meeting.Here.MayJoin && !hasSums) || !HasOldRows(meeting.Told.Name, mine.Sharing))
+        {
+            return null;
+        }
+
+        return ShareAdvice.OfOldRows(meeting.Told.Name, hasSums);
+    }
+
+    /// <summary>A site that knows neither of two tables can't tell which one was dropped.</summary>
+    private string? RefuseDropped(TableMeeting meeting, string own)
+    {
+        var table = meeting.Told.Name;
+        var replacesLostSite = meeting.Here.Left.IsEmpty && meeting.There.Merged.Any(origin => IsOfSite(origin, own));
+        foreach (var site in meeting.Theirs.Sites.Where(site => site != own && site != meeting.Teller))
+        {
+            if (local.ToldBy(site) is not { } tables)
+            {
+                if (replacesLostSite && !meeting.Here.MayJoin)
+                {
+                    return ShareAdvice.OfUnheardSite(table, site);
+                }
+            }
+            else if (tables.FirstOrDefault(told => told.Name == table) is { } other && IsRival(meeting, other))
+            {
+                return ShareAdvice.OfTwoTables(table, site);
+            }
+        }
+
+        return null;
+    }
+
+    private static bool IsRival(TableMeeting meeting, ToldTable told)
+    {
+        var sharing = StoredDefinition.Read(Encoding.UTF8.GetBytes(told.Definition)).Sharing;
+        var other = TableLineage.Of(told.Lineage, sharing);
+        if (other.IsSameTable(meeting.There) || meeting.Here.WasPartOf(other))
+        {
+            return false;
+        }
+
+        // Two new tables that are both about to join must not wait for each other.
+        return !other.IsNew || (meeting.Mine is null && other.WasPartOf(meeting.There));
+    }
+
+    private bool HasOldRows(string table, TableSharing sharing)
+    {
+        if (_scanned.TryGetValue(table, out var scanned) && scanned.Base == sharing.Base)
+        {
+            return scanned.HasOldRows;
+        }
+
+        using var rows = local.Store.Read();
+        var hasOldRows = HasOldRows(rows, table, sharing);
+        _scanned[table] = (sharing.Base, hasOldRows);
+        return hasOldRows;
+    }
+}
+
+/// <summary>A table here, and the one of its name that another site shares.</summary>
+/// <param name="Teller">The other site.</param>
+/// <param name="Told">What it says of its table.</param>
+/// <param name="Mine">The definition here; null for none.</param>
+/// <param name="Theirs">The definition there.</param>
+/// <param name="Here">The lineage here.</param>
+/// <param name="There">The lineage there.</param>
+internal sealed record TableMeeting(
+    string Teller, ToldTable Told, TableDefinition? Mine, TableDefinition Theirs,
+    TableLineage Here, TableLineage There);
