@@ -10,11 +10,14 @@ namespace RaftCluster.Chaos.Sites;
 /// <summary>One of the clusters that share tables, and the way of clients to it.</summary>
 internal sealed class Site(string name, ChaosRun run, RunOptions options) : IAsyncDisposable
 {
-    private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(4);
+    /// <summary>How long a client waits for an answer.</summary>
+    public static readonly TimeSpan TimeLimit = TimeSpan.FromSeconds(4);
+
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(90);
 
     private readonly ConcurrentDictionary<Uri, ConcurrentBag<HttpConnection>> _idle = new();
     private NodeProcess? _restored;
+    private string _restoredData = "";
     private bool _isDestroyed;
 
     public string Name => name;
@@ -25,10 +28,12 @@ internal sealed class Site(string name, ChaosRun run, RunOptions options) : IAsy
     /// <summary>Its nodes now; none while it is lost.</summary>
     public IReadOnlyList<NodeProcess> Nodes => _restored is not null ? [_restored] : _isDestroyed ? [] : run.Group.Nodes;
 
-    /// <summary>Rises when it is restored.</summary>
+    /// <summary>Rises when it goes back in time.</summary>
     public int Life { get; private set; }
 
     private string Backup => Path.Combine(options.Folder, "site.raftbackup");
+
+    private string Increment => Path.Combine(options.Folder, "increment.raftbackup");
 
     /// <summary>Sends a request once, to any node.</summary>
     public async Task<SiteAnswer> SendAsync(string method, string target, string? body = null, params (string, string)[] headers)
@@ -40,7 +45,7 @@ internal sealed class Site(string name, ChaosRun run, RunOptions options) : IAsy
 
         var url = nodes[Random.Shared.Next(nodes.Count)].Http;
         var idle = _idle.GetOrAdd(url, static _ => []);
-        var connection = idle.TryTake(out var open) ? open : new HttpConnection(url, _timeLimit);
+        var connection = idle.TryTake(out var open) ? open : new HttpConnection(url, TimeLimit);
         try
         {
             var answer = await connection.SendAsync(method, target, body, [("Raft-Wait", "2s"), ("Content-Type", "application/json"), .. headers]);
@@ -93,28 +98,17 @@ internal sealed class Site(string name, ChaosRun run, RunOptions options) : IAsy
     }
 
     /// <summary>Takes a backup, as soon as a node gives one.</summary>
-    public async Task SaveAsync()
-    {
-        // A backup of a busy node takes longer than the clients wait.
-        using var http = new HttpClient { Timeout = _bound };
-        await File.WriteAllBytesAsync(Backup, await Until.HasAsync(_bound, AskAsync, CancellationToken.None) ?? throw new HarnessException($"{name} gives no backup"));
+    public Task SaveAsync() => SaveAsync(Backup, "/v1/snapshot");
 
-        async Task<byte[]?> AskAsync()
-        {
-            try
-            {
-                return await http.GetByteArrayAsync(new Uri(Nodes[Random.Shared.Next(Nodes.Count)].Http, "/v1/snapshot"));
-            }
-            catch (Exception broken) when (broken is HttpRequestException or IOException or OperationCanceledException)
-            {
-                return null;
-            }
-        }
-    }
+    /// <summary>Takes an increment, which a restore replays on top of the backup.</summary>
+    /// <param name="since">A revision that the backup has.</param>
+    public Task SaveIncrementAsync(long since) => SaveAsync(Increment, $"/v1/snapshot?since={since}");
 
     /// <summary>Kills all its nodes for good.</summary>
     public async Task DestroyAsync()
     {
+        await (_restored?.DisposeAsync() ?? default);
+        _restored = null;
         if (!_isDestroyed)
         {
             _isDestroyed = true;
@@ -122,17 +116,38 @@ internal sealed class Site(string name, ChaosRun run, RunOptions options) : IAsy
         }
     }
 
+    /// <summary>Kills the nodes of its first cluster, copies their folders, and starts them again.</summary>
+    public Task CopyFoldersAsync() => RestartAsync(static (data, copy) => Tool.RunAsync("cp", "-a", data, copy));
+
+    /// <summary>Kills those nodes, and starts them on the copies of their folders.</summary>
+    /// <param name="killed">Called when no node runs.</param>
+    public Task SetBackAsync(Action killed) => RestartAsync(
+        static (data, copy) =>
+        {
+            Directory.Delete(data, recursive: true);
+            return Tool.RunAsync("cp", "-a", copy, data);
+        },
+        () =>
+        {
+            Life++;
+            killed();
+        });
+
     /// <summary>Starts one node from the backup, at the address of the first one that it had.</summary>
-    public async Task RestoreAsync()
+    /// <param name="revision">The revision of the increment to stop at; null to take the backup alone.</param>
+    public async Task RestoreAsync(long? revision = null)
     {
-        var (program, member) = (run.Context.Program, run.Network.Members[0]);
-        string[] place = ["--data", Path.Combine(options.Folder, "restored"), "--node", "r1", "--http", member.Url.GetLeftPart(UriPartial.Authority), "--peer", member.Peer];
-        await Tool.RunAsync(program.Command[0], [.. program.Command.Skip(1), "backup", "restore", Backup, .. place]);
-        Dictionary<string, string> environment = options.Mutant is null ? [] : new() { ["RAFTCLUSTER_MUTANT"] = options.Mutant };
-        Life++;
-        _restored = new NodeProcess(program, "r1", member.Url, [.. place, .. options.NodeOptions, "--exit-with-parent"], environment, Path.Combine(options.Folder, "r1.out"));
-        _restored.Start();
-        _ = await RevisionAsync();
+        _restoredData = Path.Combine(options.Folder, $"restored-{Life}");
+        string[] files = revision is null ? [Backup] : [Backup, Increment, "--to-revision", $"{revision}"];
+        await RunToolAsync(["backup", "restore", .. files, .. Place()]);
+        await StartRestoredAsync();
+    }
+
+    /// <summary>Recovers the folder of the restored node, once that is destroyed.</summary>
+    public async Task RecoverAsync()
+    {
+        await RunToolAsync(["recover", "--data", _restoredData, "--i-accept-data-loss"]);
+        await StartRestoredAsync();
     }
 
     /// <inheritdoc/>
@@ -143,8 +158,74 @@ internal sealed class Site(string name, ChaosRun run, RunOptions options) : IAsy
             connection.Dispose();
         }
 
-        await (_restored?.DisposeAsync() ?? default);
         await DestroyAsync();
+    }
+
+    private async Task SaveAsync(string file, string target)
+    {
+        // A backup of a busy node takes longer than the clients wait.
+        using var http = new HttpClient { Timeout = _bound };
+        var backup = await Until.HasAsync(_bound, AskAsync, CancellationToken.None);
+        await File.WriteAllBytesAsync(file, backup ?? throw new HarnessException($"{name} gives no backup"));
+
+        async Task<byte[]?> AskAsync()
+        {
+            try
+            {
+                return await http.GetByteArrayAsync(new Uri(Nodes[Random.Shared.Next(Nodes.Count)].Http, target));
+            }
+            catch (Exception broken) when (broken is HttpRequestException or IOException or OperationCanceledException)
+            {
+                return null;
+            }
+        }
+    }
+
+    private async Task RestartAsync(Func<string, string, Task> changeFolder, Action? killed = null)
+    {
+        using var claim = run.Context.Claim(Nodes);
+        foreach (var node in Nodes)
+        {
+            node.Kill();
+        }
+
+        await Task.WhenAll(Nodes.Select(static node => node.GoneAsync()));
+        killed?.Invoke();
+        foreach (var node in Nodes)
+        {
+            await changeFolder(run.Group.DataOf(node), Path.Combine(options.Folder, $"{node.Id}-copy"));
+        }
+
+        foreach (var node in Nodes)
+        {
+            node.Start();
+        }
+
+        _ = await RevisionAsync();
+    }
+
+    private string[] Place()
+    {
+        var member = run.Network.Members[0];
+        var http = member.Url.GetLeftPart(UriPartial.Authority);
+        return ["--data", _restoredData, "--node", "r1", "--http", http, "--peer", member.Peer];
+    }
+
+    private Task RunToolAsync(string[] arguments) =>
+        Tool.RunAsync(run.Context.Program.Command[0], [.. run.Context.Program.Command.Skip(1), .. arguments]);
+
+    private async Task StartRestoredAsync()
+    {
+        Dictionary<string, string> environment =
+            options.Mutant is null ? [] : new() { ["RAFTCLUSTER_MUTANT"] = options.Mutant };
+        string[] arguments = [.. Place(), .. options.NodeOptions, "--exit-with-parent"];
+        Life++;
+        _restored = new NodeProcess(
+            run.Context.Program, "r1", run.Network.Members[0].Url, arguments, environment,
+            Path.Combine(options.Folder, $"r1-{Life}.out"));
+        _restored.Start();
+        // A restored site talks to the others once somebody says that it is that site.
+        _ = await InsistAsync("PUT", $"/v1/sites/{name}", """{"own":true}""");
     }
 }
 

@@ -14,8 +14,6 @@ internal static class SiteChecks
         // A site that catches up by comparing may list a version as lost that a writer elsewhere has read and replaced.
         var replaced = contested.SelectMany(
             static write => write.Read.Select(id => (write.Table, write.Key, id))).ToHashSet();
-        replaced.UnionWith(contested.GroupBy(static write => (write.Table, write.Key)).Where(MayLoseDelete)
-            .Select(static row => (row.Key.Table, row.Key.Key, 0)));
         var agreed = pictures.Select(picture => picture with
         {
             Values =
@@ -33,13 +31,6 @@ internal static class SiteChecks
             .. OfHomes(history, pictures[0]),
         ];
     }
-
-    /// <summary>
-    /// Whether a delete of a row may have gone unread: another delete agrees with it, or a later writer found no row.
-    /// </summary>
-    private static bool MayLoseDelete(IEnumerable<SiteWrite> row) =>
-        row.Where(static write => write.Id == 0).ToList() is [var delete, .. var others]
-        && (others.Count > 0 || row.Any(write => write.Read.Count == 0 && write.Begin > delete.Begin));
 
     private static IEnumerable<Violation> Differences(SitePicture one, SitePicture other) =>
         one.Values.Select(static value => value.ToString()).Except(other.Values.Select(static value => value.ToString()))

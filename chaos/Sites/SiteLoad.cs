@@ -21,6 +21,9 @@ internal sealed class SiteLoad(
     /// <summary>Its rows are written at the first site.</summary>
     public const string Home = "home";
 
+    /// <summary>The harness writes its rows, to see how far a link has come.</summary>
+    public const string Marks = "marks";
+
     /// <summary>One transaction of so many also puts its id into a map.</summary>
     public const int MarkEach = 25;
 
@@ -32,14 +35,14 @@ internal sealed class SiteLoad(
     /// <summary>The tables whose rows several sites write at once. Each has the name of its strategy.</summary>
     public static IReadOnlyList<string> Contested { get; } = ["newest", "record", "prompt"];
 
-    public static IReadOnlyList<string> Tables { get; } = [.. Contested, Left, Right, Sums, Lives, Home];
+    public static IReadOnlyList<string> Tables { get; } = [.. Contested, Left, Right, Sums, Lives, Home, Marks];
 
     /// <summary>A table's definition.</summary>
     public static string Definition(string table, IReadOnlyList<Site> sites)
     {
         var rule = table switch
         {
-            Left or Right => "\"newest\"",
+            Left or Right or Marks => "\"newest\"",
             Sums => """ "merge","columns":[{"name":"v","type":"number","merge":"sum"},{"name":"marks","type":"object","merge":"map"}]""",
             Lives =>
                 """ "merge","columns":[{"name":"v","type":"number","merge":"sum"},{"name":"notes","type":"object","merge":"map"}]""",

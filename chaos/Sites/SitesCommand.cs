@@ -20,7 +20,7 @@ internal static class SitesCommand
         var clusters = new Option<int>("--clusters") { Description = "How many sites. With two, none is lost.", DefaultValueFactory = _ => 3 };
         clusters.AcceptOnlyFromAmong("2", "3", "4", "5", "6", "7", "8");
         var command = new JudgedCommand("sites", _mutants, (run, stop) => RunAsync(run, clusters, stop))
-            .Create("Has clusters share tables under faults inside and between them, then restores one and loses one.");
+            .Create("Has clusters share tables under faults inside and between them, sets one back and loses one.");
         command.Add(clusters);
         return command;
     }

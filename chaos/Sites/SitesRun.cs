@@ -9,7 +9,10 @@ using Spectre.Console;
 
 namespace RaftCluster.Chaos.Sites;
 
-/// <summary>Sites under faults, then a restore of the second one, then the loss of the last one. All come to rest and are judged after each act.</summary>
+/// <summary>
+/// Sites under faults. Then the second one goes back in time in several ways, and the last one is lost. All come to
+/// rest and are judged after each act.
+/// </summary>
 internal sealed class SitesRun(IAnsiConsole console, RunOptions options, CancellationToken stop) : IAsyncDisposable
 {
     /// <summary>Longer than a confirmation and a sweep of tombstones take.</summary>
@@ -25,6 +28,7 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
     private readonly List<SiteWorker> _workers = [];
     private readonly SiteHistory _history = new();
     private readonly Random _chance = new(options.Seed);
+    private SiteReturn? _return;
 
     private List<Site> Alive => _sites.FindAll(static site => site.Nodes.Count > 0);
 
@@ -42,7 +46,16 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
         _workers.AddRange(_sites.Select(static site => new SiteWorker(site)));
         await Task.WhenAll(_workers.Select(static worker => worker.SubscribeAsync()));
         var load = new SiteLoad(_sites, _workers, _history, new Random(_chance.Next()));
-        List<(string Name, Func<long, Task> Do)> acts = [("faults", _ => DisturbAsync(links, faults)), ($"{_sites[1].Name} is restored", since => RestoreAsync(links, since))];
+        var second = _sites[1];
+        List<(string Name, Func<long, Task> Do)> acts =
+        [
+            ("faults", _ => DisturbAsync(links, faults)),
+            ($"{second.Name} starts on old copies of its folders", _ => SetBackAsync(links)),
+            ($"{second.Name} is restored", _ => ReplaceAsync(links, () => second.RestoreAsync())),
+            ($"{second.Name} is restored to a revision", _ => RestoreToRevisionAsync(links)),
+            ($"{second.Name} is recovered", _ => ReplaceAsync(links, second.RecoverAsync)),
+            ($"{second.Name} returns with old rows", _ => ReturnAsync()),
+        ];
         if (clusters > 2)
         {
             acts.Add(($"{_sites[^1].Name} is lost", LoseAsync));
@@ -135,15 +148,59 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
     }
 
     /// <summary>The restored site takes writes before it hears of all that happened since its backup.</summary>
-    private async Task RestoreAsync(SiteLinks links, long since)
+    private async Task ReplaceAsync(SiteLinks links, Func<Task> restore)
     {
-        await DestroyAsync(_sites[1], since);
+        await DestroyAsync(_sites[1], await ReplicateAsync(_sites[1]));
+        await IsolateAsync(links, restore);
+    }
+
+    private async Task RestoreToRevisionAsync(SiteLinks links)
+    {
+        var (site, before) = (_sites[1], await _sites[1].RevisionAsync());
+        await site.SaveAsync();
+        await Task.Delay(_act / 2, stop);
+        var revision = await site.RevisionAsync();
+        await Task.Delay(_act / 2, stop);
+        await site.SaveIncrementAsync(before);
+        await ReplaceAsync(links, () => site.RestoreAsync(revision));
+    }
+
+    /// <summary>The site writes rows again whose last writes it has lost, before it can notice that.</summary>
+    private async Task SetBackAsync(SiteLinks links)
+    {
+        var site = _sites[1];
+        await site.CopyFoldersAsync();
+        await Task.Delay(_act, stop);
+        var since = await ReplicateAsync(site);
+        await IsolateAsync(links, () => site.SetBackAsync(() => _history.Lose(site.Name, since)));
+    }
+
+    private async Task IsolateAsync(SiteLinks links, Func<Task> start)
+    {
         _ = await links.IsolateAsync(_sites[1], async () =>
         {
-            await _sites[1].RestoreAsync();
+            await start();
             await Task.Delay(_act, stop);
         });
         await Task.Delay(_act, stop);
+    }
+
+    private async Task ReturnAsync()
+    {
+        var act = new SiteReturn(_sites, _sites[1]);
+        await act.RunAsync(() => Task.Delay(_quiet, stop));
+        _return = act;
+    }
+
+    /// <summary>Waits until the first site has a new write of another one, and so all its earlier ones.</summary>
+    /// <returns>A moment before which each of those was acknowledged, if it ever is.</returns>
+    private async Task<long> ReplicateAsync(Site site)
+    {
+        var (since, row) = (_history.Now, $"/v1/tables/{SiteLoad.Marks}/rows/{_history.NewId()}");
+        await Task.Delay(Site.TimeLimit, stop);
+        _ = await site.InsistAsync("PUT", row, """{"v":1}""");
+        _ = await _sites[0].InsistAsync("GET", row);
+        return since;
     }
 
     private async Task LoseAsync(long since)
@@ -200,6 +257,8 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
             + $"{transactions} transactions, "
             + $"{anew} merged rows made anew, {_history.Steps.Count} steps at a home");
         broken.AddRange(SiteChecks.Of(_history, pictures));
+        broken.AddRange(_return is null ? [] : await _return.JudgeAsync());
+        _return = null;
         return broken.Count > 0 || (transactions > 0 && conflicts > 0 && !_history.Steps.IsEmpty) ? broken : throw new HarnessException("too little happened to prove anything");
     }
 

@@ -36,10 +36,10 @@ public sealed class SiteChecksTests
     }
 
     [Theory]
-    [InlineData(0, true)]
-    [InlineData(7, true)]
-    [InlineData(null, false)]
-    public void Lost_delete_may_differ_only_beside_a_delete_or_a_later_put(int? later, bool mayDiffer)
+    [InlineData(0)]
+    [InlineData(7)]
+    [InlineData(null)]
+    public void Lost_delete_may_not_differ_beside_a_delete_or_a_later_put(int? later)
     {
         var history = new SiteHistory();
         history.Add(new SiteWrite(0, "s3", "newest", "k", [1], Fate.Done, 10));
@@ -50,7 +50,7 @@ public sealed class SiteChecksTests
 
         var broken = Judge(history, _sound, _sound.Append(new("newest", "k", "lost", 0)));
 
-        Assert.Equal(mayDiffer ? [] : [Promise.SitesAreEqual], broken);
+        Assert.Equal([Promise.SitesAreEqual], broken);
     }
 
     private static List<Promise> Judge(params IEnumerable<Shown>[] sites) => Judge(new SiteHistory(), sites);
