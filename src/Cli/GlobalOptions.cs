@@ -112,7 +112,7 @@ internal sealed class GlobalOptions
                 $"raftctl: RAFT_TOKEN is ignored, because RAFT_TOKEN_FILE names {file}. Unset one of them.");
         }
 
-        return new()
+        var options = new RaftClusterOptions
         {
             Token = token,
             // A lock is held for months, and tokens are renewed. A pipe can be read only once: it has no length.
@@ -122,8 +122,10 @@ internal sealed class GlobalOptions
             KeyFile = FileOf(parsed.GetValue(Key) ?? terminal.Environment("RAFT_CERT_KEY")),
             Time = terminal.Time,
             Endpoints = endpoints,
-            Patience = parsed.GetValue(Timeout),
         };
+        // Only a stated timeout cuts off a transfer whose bytes still flow.
+        var isTimeoutStated = parsed.GetResult(Timeout) is { Implicit: false };
+        return isTimeoutStated ? options with { Patience = parsed.GetValue(Timeout) } : options;
     }
 
     private static string? FileOf(string? stated) => string.IsNullOrEmpty(stated) ? null : stated;

@@ -38,10 +38,11 @@ public partial class RaftClusterClient
         {
             silence.CancelAfter(Patiences.Of(options.Patience ?? _backupSilence));
             using var request = BackupRequest(endpoint, options);
-            using var response = await _http.SendAsync(request, either.Token);
+            using var response = await _transport.Http.SendAsync(request, either.Token);
             if (response.StatusCode != HttpStatusCode.OK)
             {
-                var answer = await AnswerReader.ReadAsync(response, _dispatcher.Options.Time, either.Token);
+                var answer = await AnswerReader.ReadAsync(
+                    response, _dispatcher.Options.Time, timer: null, longest: null, either.Token);
                 throw RetryPolicy.IsUnavailable(answer.Status)
                     ? new ClusterUnavailableException(answer.Failure, endpoint)
                     : new RaftClusterException(answer.Failure, endpoint);

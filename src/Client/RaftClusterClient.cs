@@ -1,6 +1,4 @@
 using System.Net;
-using System.Net.Security;
-using System.Security.Cryptography.X509Certificates;
 using System.Text.Json.Serialization.Metadata;
 
 namespace RaftCluster.Client;
@@ -17,7 +15,7 @@ namespace RaftCluster.Client;
 /// </remarks>
 public partial class RaftClusterClient : IDisposable
 {
-    private readonly HttpMessageInvoker _http;
+    private readonly Transport _transport;
     private readonly SessionKeeper _session = new();
     private readonly Dispatcher _dispatcher;
     private readonly Requests _requests;
@@ -43,8 +41,13 @@ public partial class RaftClusterClient : IDisposable
 
         // Before anything is sent: a token with a line end would cut requests short.
         options = options with { Token = HeaderText.OrNone(options.Token, "The token") };
-        _http = Http(options);
-        _dispatcher = new Dispatcher(options, _http, new EndpointBook(options.Endpoints, options.FollowLeader), _session);
+        if (Patiences.Of(options.SilenceTimeout) <= TimeSpan.Zero)
+        {
+            throw new ArgumentException("SilenceTimeout is a time above zero.", nameof(options));
+        }
+
+        _transport = new Transport(options);
+        _dispatcher = new Dispatcher(options, _transport, _session);
         _requests = new Requests(options, _session);
         _kv = new RowCalls("kv", "/v1/kv", _dispatcher, _requests);
         Tables = new TableCatalog(_dispatcher, _requests);
@@ -66,7 +69,7 @@ public partial class RaftClusterClient : IDisposable
     /// <summary>For a substitute in tests, which overrides what they call.</summary>
     protected RaftClusterClient()
     {
-        (_http, _dispatcher, _requests, _kv) = (null!, null!, null!, null!);
+        (_transport, _dispatcher, _requests, _kv) = (null!, null!, null!, null!);
         (Tables, Tokens, Sites, Conflicts) = (null!, null!, null!, null!);
         (Leases, Locks, Elections) = (null!, null!, null!);
     }
@@ -246,7 +249,7 @@ public partial class RaftClusterClient : IDisposable
     public virtual ChangeFeed Follow(FeedQuery query)
     {
         ArgumentNullException.ThrowIfNull(query);
-        return new ChangeFeed(_dispatcher, _http, query);
+        return new ChangeFeed(_dispatcher, query);
     }
 
     internal RaftClusterOptions Options => _dispatcher.Options;
@@ -284,7 +287,7 @@ public partial class RaftClusterClient : IDisposable
     /// <inheritdoc/>
     public virtual void Dispose()
     {
-        _http?.Dispose();
+        _transport?.Dispose();
         GC.SuppressFinalize(this);
     }
 
@@ -294,54 +297,4 @@ public partial class RaftClusterClient : IDisposable
         _dispatcher.Book.LearnMembers(status);
         return status;
     }
-
-    private static HttpMessageInvoker Http(RaftClusterOptions options)
-    {
-        var handler = options.Handler ?? Sockets(options);
-        return new HttpMessageInvoker(
-            FreshToken.Of(options) is { } newest ? new FreshToken(handler, newest) : handler, disposeHandler: options.Handler is null);
-    }
-
-    /// <exception cref="IOException">The file of the CAs can't be read, or holds none.</exception>
-    private static Func<X509Certificate2Collection>? Authorities(RaftClusterOptions options)
-    {
-        if (options.AuthoritiesFile is not { } path)
-        {
-            return options.Authorities is { } fixedOnes ? () => fixedOnes : null;
-        }
-
-        var file = new AuthoritiesFile(path);
-        _ = file.Newest();
-        return file.Newest;
-    }
-
-    /// <exception cref="IOException">The files of the client's certificate can't be read, or hold none.</exception>
-    private static Func<X509Certificate2>? Certificate(RaftClusterOptions options)
-    {
-        if (options.CertificateFile is not { } path)
-        {
-            return null;
-        }
-
-        var files = new ClientCertificate(path, options.KeyFile ?? path);
-        _ = files.Newest();
-        return files.Newest;
-    }
-
-    private static SocketsHttpHandler Sockets(RaftClusterOptions options) => new()
-    {
-        SslOptions = new SslClientAuthenticationOptions
-        {
-            RemoteCertificateValidationCallback = new ServerTrust(Authorities(options)).Check,
-            LocalCertificateSelectionCallback = Certificate(options) is { } newest ? (_, _, _, _, _) => newest() : null,
-        },
-        Proxy = new OutsideProxy(),
-        AllowAutoRedirect = false,
-        UseCookies = false,
-        AutomaticDecompression = DecompressionMethods.None,
-        ConnectTimeout = options.ConnectTimeout,
-        EnableMultipleHttp2Connections = true,
-        // Addresses are few and fixed; a node that comes back elsewhere is found within this time.
-        PooledConnectionLifetime = TimeSpan.FromMinutes(5),
-    };
 }

@@ -44,10 +44,20 @@ public sealed record RaftClusterOptions
     public string? KeyFile { get; init; }
 
     /// <summary>
-    /// How long a call may take with all its retries; <see cref="Timeout.InfiniteTimeSpan"/> for no limit. Default: 10
-    /// seconds.
+    /// How long a call may take with all its retries; <see cref="Timeout.InfiniteTimeSpan"/> for no limit. Unless it is
+    /// stated, it is 10 seconds, and a request or response goes on beyond that while its bytes flow.
     /// </summary>
-    public TimeSpan Patience { get; init; } = TimeSpan.FromSeconds(10);
+    public TimeSpan Patience
+    {
+        get => StatedPatience ?? TimeSpan.FromSeconds(10);
+        init => StatedPatience = value;
+    }
+
+    /// <summary>
+    /// How long a node may be silent, while another endpoint answers, before calls go elsewhere. The client probes the
+    /// node after half of this time. <see cref="Timeout.InfiniteTimeSpan"/> for no probes. Default: 1.2 seconds.
+    /// </summary>
+    public TimeSpan SilenceTimeout { get; init; } = TimeSpan.FromMilliseconds(1200);
 
     /// <summary>How long making one connection may take. Default: 2 seconds.</summary>
     public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(2);
@@ -104,4 +114,6 @@ public sealed record RaftClusterOptions
 
     /// <summary>Carries the requests; null for one <see cref="SocketsHttpHandler"/> of the client's own.</summary>
     public HttpMessageHandler? Handler { get; init; }
+
+    internal TimeSpan? StatedPatience { get; init; }
 }

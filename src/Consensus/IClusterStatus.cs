@@ -57,6 +57,12 @@ public interface IClusterStatus
     /// </summary>
     ValueTask<bool> LeadsSoonAsync(CancellationToken cancellation) => ValueTask.FromResult(false);
 
+    /// <summary>
+    /// Cancelled a moment after this node has learned that another member leads in place of this one. Whatever still
+    /// waits for its response then gives up.
+    /// </summary>
+    CancellationToken WhenReplaced(Member leader) => CancellationToken.None;
+
     /// <summary>Waits until another than <paramref name="known"/> leads, or nobody does, but not longer than <paramref name="limit"/>.</summary>
     /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
     ValueTask WaitForChangeAsync(Member? known, TimeSpan limit, CancellationToken cancellation);

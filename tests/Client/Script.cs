@@ -75,6 +75,11 @@ internal sealed class Script : HttpMessageHandler
 
     protected override async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
     {
+        if (request.RequestUri!.AbsolutePath == "/livez")
+        {
+            return Response(200, "ok", "text/plain", []);
+        }
+
         lock (Requests)
         {
             Requests.Add(new Asked(

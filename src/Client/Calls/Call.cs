@@ -31,6 +31,9 @@ internal sealed record Call(HttpMethod Method, string Target)
 
     internal TimeSpan? Patience { get; init; }
 
+    /// <summary>Whether a transfer goes on while its bytes flow even beyond a patience that was stated.</summary>
+    internal bool OutlastsPatience { get; init; }
+
     /// <summary>What it is called in traces, as <c>kv.put</c>.</summary>
     internal string Name { get; init; } = "";
 

@@ -4,27 +4,49 @@ using System.Net.Sockets;
 namespace RaftCluster.Client;
 
 /// <summary>Tries a call at one node after another, within the caller's deadline, as <see cref="RetryPolicy"/> allows.</summary>
-internal sealed class Dispatcher(RaftClusterOptions options, HttpMessageInvoker http, EndpointBook book, SessionKeeper session)
+internal sealed class Dispatcher(
+    RaftClusterOptions options, Transport transport, NodeMonitor monitor, SessionKeeper session)
 {
     private static readonly TimeSpan _longestWait = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan _shortestAttempt = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan _enoughForOthers = TimeSpan.FromSeconds(10);
+
+    /// <summary>
+    /// A lone endpoint may be a load balancer, whose other nodes answer the probes of a silent one. A wait there is sent
+    /// anew after this time.
+    /// </summary>
+    private static readonly TimeSpan _longestUnwatchedWait = TimeSpan.FromSeconds(30);
 
     /// <summary>Above this a body is sent only once the node wants it, so that "too large" is an answer and not a lost connection.</summary>
     private const int AskFirstAbove = 256 * 1024;
 
     private readonly ClientTelemetry _telemetry = new(options);
 
+    private readonly EndpointBook _book = new(options.Endpoints, options.FollowLeader, monitor);
+
     private Gatherer? _gatherer;
+
+    internal Dispatcher(RaftClusterOptions options, Transport transport, SessionKeeper session)
+        : this(options, transport, new NodeMonitor(options, transport.Http), session)
+    {
+    }
 
     /// <summary>The newest session token; null for none.</summary>
     internal string? SessionToken => session.Token;
 
-    internal EndpointBook Book => book;
+    internal EndpointBook Book => _book;
 
     internal RaftClusterOptions Options => options;
 
     internal TimeProvider Time => options.Time;
+
+    /// <summary>The clock by which renewals wait. What follows its timers needs no thread of the pool.</summary>
+    internal TimeProvider RenewalTime { get; } =
+        options.Time == TimeProvider.System ? new RenewalThreads() : options.Time;
+
+    internal HttpMessageInvoker Http => transport.Http;
+
+    internal NodeMonitor Monitor => monitor;
 
     /// <summary>The answer: a 2xx, 304, 404 or 412 of a precondition; every other end is an exception.</summary>
     internal async Task<Attempt.Answered> SendAsync(Call call, CancellationToken cancellation)
@@ -49,8 +71,9 @@ internal sealed class Dispatcher(RaftClusterOptions options, HttpMessageInvoker 
         var started = options.Time.GetTimestamp();
         var failures = new Failures();
         var pauses = 0;
-        var isAlone = call.Item is null;
-        if (call.PrefersLeader && book.TakeUnresolvedLeader())
+        var isAlone = call.Item is null || BlockingCalls.IsOn;
+        var outlasts = call.OutlastsPatience || (call.Patience ?? options.StatedPatience) is null;
+        if (call.PrefersLeader && _book.TakeUnresolvedLeader())
         {
             await FindLeaderAsync(patience, cancellation);
         }
@@ -59,7 +82,7 @@ internal sealed class Dispatcher(RaftClusterOptions options, HttpMessageInvoker 
         {
             cancellation.ThrowIfCancellationRequested();
             var remaining = patience - options.Time.GetElapsedTime(started);
-            var endpoint = book.Choose(call.PrefersLeader);
+            var endpoint = _book.Choose(call.PrefersLeader);
             if (remaining <= TimeSpan.Zero)
             {
                 // A pause may last longer than it was to, and on a busy machine so may the way here.
@@ -71,12 +94,13 @@ internal sealed class Dispatcher(RaftClusterOptions options, HttpMessageInvoker 
                 throw failures.AsException();
             }
 
-            var limit = Limit(call, patience, remaining);
+            var limit = Limit(call, endpoint, patience, remaining);
+            var limits = LimitsOf(call, limit, outlasts ? Patiences.Endless : remaining);
             var gathered = isAlone ? null : await Gathering().TryAsync(call, endpoint, limit, cancellation);
             // A key is of one form of its write: once it may have been used, the other form would be taken for another write.
             isAlone |= gathered is null && !failures.LeftOpen;
             var attempt = gathered ?? (isAlone
-                ? await TryAsync(call, endpoint, limit, cancellation)
+                ? await TryAsync(call, endpoint, limits, cancellation)
                 : new Attempt.NotSent("it refused what this was sent together with", new InvalidOperationException("the key may be of a batch's item")));
             trace.Attempted(endpoint, attempt);
             if (call.FollowsSession && BeginsSession(call.Session, attempt))
@@ -105,11 +129,11 @@ internal sealed class Dispatcher(RaftClusterOptions options, HttpMessageInvoker 
 
             failures.Note(endpoint, attempt, RetryPolicy.LeavesOpen(call.Kind, attempt));
             call = failures.LeftOpen && call.IsRepeat != true ? call with { IsRepeat = true } : call;
-            book.Avoid(endpoint);
+            _book.Avoid(endpoint);
             Learn(call, attempt);
             remaining = patience - options.Time.GetElapsedTime(started);
             // Another node may be fine: only an answer, or a whole round of silence, is a reason to pause.
-            var pause = attempt is Attempt.Answered || attempts % book.Endpoints.Length == 0
+            var pause = attempt is Attempt.Answered || attempts % _book.Endpoints.Length == 0
                 ? Pause(pauses++, attempt)
                 : TimeSpan.Zero;
             if (pause >= remaining)
@@ -120,7 +144,7 @@ internal sealed class Dispatcher(RaftClusterOptions options, HttpMessageInvoker 
             _telemetry.Retries(call, endpoint, attempt, pause);
             if (pause > TimeSpan.Zero)
             {
-                await Task.Delay(pause, options.Time, cancellation);
+                await BlockingCalls.DelayAsync(pause, options.Time, cancellation);
             }
         }
 
@@ -143,7 +167,9 @@ internal sealed class Dispatcher(RaftClusterOptions options, HttpMessageInvoker 
     /// <summary>Asks one node once, before the deadline; nothing is tried again.</summary>
     internal async Task<Attempt.Answered> AskAsync(Call call, Uri endpoint, CancellationToken cancellation)
     {
-        var attempt = await TryAsync(call, endpoint, Patiences.Of(call.Patience ?? options.Patience), cancellation);
+        var patience = Patiences.Of(call.Patience ?? options.Patience);
+        var limits = new AttemptLimits(patience, patience, LeavesSilentNode: false);
+        var attempt = await TryAsync(call, endpoint, limits, cancellation);
         if (attempt is Attempt.Answered answer)
         {
             Learn(call, answer);
@@ -159,28 +185,34 @@ internal sealed class Dispatcher(RaftClusterOptions options, HttpMessageInvoker 
     private async Task FindLeaderAsync(TimeSpan patience, CancellationToken cancellation)
     {
         var limit = patience / 2 < _shortestAttempt ? patience / 2 : _shortestAttempt;
-        var attempt = await TryAsync(ClusterCall.View, book.Choose(prefersLeader: false), limit, cancellation);
+        var attempt = await TryAsync(ClusterCall.View, _book.Choose(prefersLeader: false), limit, cancellation);
         // Without an answer the call itself goes to any node, which forwards it: one hop more, nothing worse.
         if (attempt is Attempt.Answered { Status: HttpStatusCode.OK } answer && ClusterCall.Read(answer) is { } status)
         {
-            book.LearnMembers(status);
+            _book.LearnMembers(status);
         }
     }
 
     private Gatherer Gathering() =>
         LazyInitializer.EnsureInitialized(ref _gatherer, () => new Gatherer(options.Time, TryAsync));
 
-    private async Task<Attempt> TryAsync(Call call, Uri endpoint, TimeSpan limit, CancellationToken cancellation)
+    /// <summary>To give up a write that can't be repeated would make its outcome unknown, so it waits on.</summary>
+    private static AttemptLimits LimitsOf(Call call, TimeSpan idle, TimeSpan total) =>
+        new(idle, total, LeavesSilentNode: call.Kind is not CallKind.Write);
+
+    private Task<Attempt> TryAsync(Call call, Uri endpoint, TimeSpan limit, CancellationToken cancellation) =>
+        TryAsync(call, endpoint, LimitsOf(call, limit, limit), cancellation);
+
+    private async Task<Attempt> TryAsync(Call call, Uri endpoint, AttemptLimits limits, CancellationToken cancellation)
     {
-        using var attemptEnd = new CancellationTokenSource(limit, options.Time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(attemptEnd.Token, cancellation);
-        var body = call.Body is { } bytes ? new NotedContent(bytes) : null;
-        var sentAt = options.Time.GetTimestamp();
+        using var timer = new AttemptTimer(monitor, endpoint, limits, cancellation);
+        var body = call.Body is { } bytes ? new NotedContent(bytes, timer) : null;
         try
         {
-            using var request = Request(call, endpoint, body, limit);
-            using var response = await http.SendAsync(request, either.Token);
-            return await AnswerReader.ReadAsync(response, options.Time, either.Token, call.LongestAnswer) with { SentAt = sentAt };
+            using var request = Request(call, endpoint, body, limits);
+            using var response = await transport.SendAsync(request, endpoint, timer);
+            var answer = await AnswerReader.ReadAsync(response, options.Time, timer, call.LongestAnswer, timer.Token);
+            return answer with { SentAt = timer.StartedAt };
         }
         catch (OperationCanceledException stopped)
         {
@@ -188,7 +220,7 @@ internal sealed class Dispatcher(RaftClusterOptions options, HttpMessageInvoker 
             // Only HTTP/1.1 sends a request's head and body as one, so only there an untouched body proves something.
             return body is { Begun: false } && !options.Http2
                 ? new Attempt.NotSent("no connection in time" + Way(endpoint), stopped)
-                : new Attempt.Lost("no answer in time", new TimeoutException("no answer in time", stopped));
+                : new Attempt.Lost(timer.Reason, new TimeoutException(timer.Reason, stopped));
         }
         catch (HttpRequestException failed) when (NeverSent(failed.HttpRequestError))
         {
@@ -205,9 +237,10 @@ internal sealed class Dispatcher(RaftClusterOptions options, HttpMessageInvoker 
         }
     }
 
-    private HttpRequestMessage Request(Call call, Uri endpoint, NotedContent? body, TimeSpan limit)
+    private HttpRequestMessage Request(Call call, Uri endpoint, NotedContent? body, AttemptLimits limits)
     {
-        var request = Requests.Message(options, call.Method, endpoint, call.TargetWithin?.Invoke(limit) ?? call.Target);
+        var target = call.TargetWithin?.Invoke(limits.Total) ?? call.Target;
+        var request = Requests.Message(options, call.Method, endpoint, target);
         request.Content = body;
         foreach (var (name, value) in call.Headers)
         {
@@ -217,7 +250,7 @@ internal sealed class Dispatcher(RaftClusterOptions options, HttpMessageInvoker 
         if (call.StatesWait)
         {
             // The node gives up before this side does, so that its reason arrives.
-            var wait = limit * 0.8 < _longestWait ? limit * 0.8 : _longestWait;
+            var wait = limits.Idle * 0.8 < _longestWait ? limits.Idle * 0.8 : _longestWait;
             request.Headers.Put("Raft-Wait", WireNames.Of(wait));
         }
 
@@ -250,10 +283,17 @@ internal sealed class Dispatcher(RaftClusterOptions options, HttpMessageInvoker 
         return request;
     }
 
-    private TimeSpan Limit(Call call, TimeSpan patience, TimeSpan remaining)
+    /// <summary>How long an attempt may go without moving bytes, at a node that is not silent.</summary>
+    private TimeSpan Limit(Call call, Uri endpoint, TimeSpan patience, TimeSpan remaining)
     {
+        // Such a call takes what it has waited off its next request. That one must still have time to be answered.
+        if (call.TargetWithin is not null && remaining > _longestUnwatchedWait * 2 && !monitor.HasAlternative(endpoint))
+        {
+            return _longestUnwatchedWait;
+        }
+
         // To give a write up early would make its outcome unknown; what may be sent again just goes elsewhere.
-        if (call.Kind is CallKind.Write || !call.StatesWait || book.Endpoints.Length == 1)
+        if (call.Kind is CallKind.Write || !call.StatesWait || _book.Endpoints.Length == 1)
         {
             return remaining;
         }
@@ -292,7 +332,7 @@ internal sealed class Dispatcher(RaftClusterOptions options, HttpMessageInvoker 
         {
             session.Observe(answer.Headers.Session, answer.Headers.Revision, call.AdvancesSession && (int)answer.Status < 400);
             _telemetry.Hears(answer.Headers.Leader, answer.Headers.Term);
-            book.LearnLeader(answer.Problem?.Leader?.Id ?? answer.Headers.Leader, answer.Problem?.Leader?.Url);
+            _book.LearnLeader(answer.Problem?.Leader?.Id ?? answer.Headers.Leader, answer.Problem?.Leader?.Url);
         }
     }
 

@@ -3,7 +3,7 @@ using System.Collections.Immutable;
 namespace RaftCluster.Client;
 
 /// <summary>Which node to ask: the given endpoints in turn, and the leader once some answer has named it.</summary>
-internal sealed class EndpointBook(ImmutableArray<Uri> endpoints, bool followLeader)
+internal sealed class EndpointBook(ImmutableArray<Uri> endpoints, bool followLeader, NodeMonitor monitor)
 {
     private int _current;
     private volatile Uri? _leader;
@@ -15,8 +15,9 @@ internal sealed class EndpointBook(ImmutableArray<Uri> endpoints, bool followLea
     internal Uri? Leader => _leader;
 
     /// <summary>The node for the next attempt.</summary>
-    internal Uri Choose(bool prefersLeader) =>
-        prefersLeader && _leader is { } leader ? leader : endpoints[Volatile.Read(ref _current) % endpoints.Length];
+    internal Uri Choose(bool prefersLeader) => prefersLeader && _leader is { } leader && !monitor.IsAvoided(leader)
+        ? leader
+        : endpoints[FirstInTurn(Volatile.Read(ref _current))];
 
     /// <summary>A node could not be reached, or can't serve now: others go first.</summary>
     internal void Avoid(Uri endpoint)
@@ -27,10 +28,11 @@ internal sealed class EndpointBook(ImmutableArray<Uri> endpoints, bool followLea
         }
 
         var current = Volatile.Read(ref _current);
-        if (endpoints[current % endpoints.Length] == endpoint)
+        var chosen = FirstInTurn(current);
+        if (endpoints[chosen] == endpoint)
         {
             // Who comes second finds the turn already taken.
-            _ = Interlocked.CompareExchange(ref _current, (current + 1) % endpoints.Length, current);
+            _ = Interlocked.CompareExchange(ref _current, (chosen + 1) % endpoints.Length, current);
         }
     }
 
@@ -83,5 +85,20 @@ internal sealed class EndpointBook(ImmutableArray<Uri> endpoints, bool followLea
 
         _urls = urls.ToImmutable();
         LearnLeader(status.Leader?.Id, status.Leader?.Url);
+    }
+
+    /// <summary>The first endpoint from this one on that is not silent; this one if all are.</summary>
+    private int FirstInTurn(int current)
+    {
+        for (var step = 0; step < endpoints.Length; step++)
+        {
+            var at = (current + step) % endpoints.Length;
+            if (!monitor.IsAvoided(endpoints[at]))
+            {
+                return at;
+            }
+        }
+
+        return current;
     }
 }

@@ -166,7 +166,12 @@ internal sealed class Gatherer(TimeProvider time, Func<Call, Uri, TimeSpan, Canc
     {
         try
         {
-            var call = new Call(HttpMethod.Post, "/v1/batch") { Body = Compose(batch), ContentType = "application/json" };
+            var call = new Call(HttpMethod.Post, "/v1/batch")
+            {
+                Body = Compose(batch),
+                ContentType = "application/json",
+                IsRepeatable = batch.TrueForAll(static waiting => waiting.Call.Kind is CallKind.RepeatableWrite),
+            };
             var attempt = await send(call, endpoint, batch.Max(waiting => waiting.Left(time)), CancellationToken.None);
             Tell(lane, batch, attempt);
         }

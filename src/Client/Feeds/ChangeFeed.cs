@@ -13,16 +13,15 @@ namespace RaftCluster.Client;
 public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
 {
     private readonly Dispatcher _dispatcher;
-    private readonly HttpMessageInvoker _http;
     private readonly FeedQuery _query;
     private string? _history;
 
     /// <summary>For a substitute in tests, which overrides what they call.</summary>
-    protected ChangeFeed() => (_dispatcher, _http, _query) = (null!, null!, null!);
+    protected ChangeFeed() => (_dispatcher, _query) = (null!, null!);
 
-    internal ChangeFeed(Dispatcher dispatcher, HttpMessageInvoker http, FeedQuery query)
+    internal ChangeFeed(Dispatcher dispatcher, FeedQuery query)
     {
-        (_dispatcher, _http, _query) = (dispatcher, http, query);
+        (_dispatcher, _query) = (dispatcher, query);
         _history = query.Cursor?.History ?? dispatcher.SessionToken;
         Next = query.Cursor?.Next ?? (query.From is > 0 ? query.From : null);
     }
@@ -51,7 +50,7 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
             cancellationToken.ThrowIfCancellationRequested();
             var endpoint = _dispatcher.Book.Choose(prefersLeader: false);
             var (feed, failed) = await FeedConnection.OpenAsync(
-                _http, _dispatcher.Options, endpoint, _query.Target(Next ?? _query.From), _history, cancellationToken);
+                _dispatcher, endpoint, _query.Target(Next ?? _query.From), _history, cancellationToken);
             if (feed is not null)
             {
                 using (feed)

@@ -7,67 +7,70 @@ namespace RaftCluster.Client;
 /// <summary>One node's feed, line by line.</summary>
 internal sealed class FeedConnection : IDisposable
 {
-    /// <summary>A node says something every 10 s: one that is silent for so long is not there.</summary>
-    private static readonly TimeSpan _silence = TimeSpan.FromSeconds(30);
+    /// <summary>A node says something every 10 s, so a connection that is idle for much longer is dead.</summary>
+    private static readonly AttemptLimits _limits =
+        new(TimeSpan.FromSeconds(30), Patiences.Endless, LeavesSilentNode: true);
 
     private readonly HttpResponseMessage _response;
     private readonly Stream _body;
-    private readonly CancellationTokenSource _end;
+    private readonly NodeMonitor _monitor;
+    private readonly Uri _endpoint;
     private byte[] _buffer = new byte[16 << 10];
     private int _begin;
     private int _searched;
     private int _length;
 
-    private FeedConnection(HttpResponseMessage response, Stream body, CancellationTokenSource end) =>
-        (_response, _body, _end) = (response, body, end);
+    private FeedConnection(HttpResponseMessage response, Stream body, NodeMonitor monitor, Uri endpoint)
+    {
+        _response = response;
+        _body = body;
+        _monitor = monitor;
+        _endpoint = endpoint;
+    }
 
     /// <summary>The token of the history that it is of; null when the node did not say.</summary>
     internal string? Session => _response.Headers.TryGetValues("Raft-Session", out var values) ? values.First() : null;
 
     /// <summary>Asks a node for the feed.</summary>
-    /// <param name="http">Carries the request.</param>
-    /// <param name="options">How.</param>
+    /// <param name="dispatcher">Carries the request.</param>
     /// <param name="endpoint">The node.</param>
     /// <param name="target">What is asked for.</param>
     /// <param name="session">A token of the history that is being followed: a node of another one refuses it.</param>
     /// <param name="cancellation">Gives up.</param>
     /// <returns>The feed; or what came of the attempt.</returns>
     internal static async Task<(FeedConnection? Feed, Attempt? Failed)> OpenAsync(
-        HttpMessageInvoker http, RaftClusterOptions options, Uri endpoint, string target, string? session, CancellationToken cancellation)
+        Dispatcher dispatcher, Uri endpoint, string target, string? session, CancellationToken cancellation)
     {
-        var end = new CancellationTokenSource(Timeout.InfiniteTimeSpan, options.Time);
-        var either = CancellationTokenSource.CreateLinkedTokenSource(end.Token, cancellation);
+        using var timer = new AttemptTimer(dispatcher.Monitor, endpoint, _limits, cancellation);
         HttpResponseMessage? response = null;
         try
         {
-            end.CancelAfter(_silence);
-            using var request = Requests.Message(options, HttpMethod.Get, endpoint, target);
+            using var request = Requests.Message(dispatcher.Options, HttpMethod.Get, endpoint, target);
             request.Headers.Put("Accept", "application/x-ndjson");
             if (session is not null)
             {
                 request.Headers.Put("Raft-Session", session);
             }
 
-            response = await http.SendAsync(request, either.Token);
+            response = await dispatcher.Http.SendAsync(request, timer.Token);
             if (response.StatusCode != HttpStatusCode.OK)
             {
-                return (null, await AnswerReader.ReadAsync(response, options.Time, either.Token));
+                return (null, await AnswerReader.ReadAsync(response, dispatcher.Time, timer, null, timer.Token));
             }
 
-            var feed = new FeedConnection(response, await response.Content.ReadAsStreamAsync(either.Token), end);
-            (response, end) = (null, null!);
+            var body = await response.Content.ReadAsStreamAsync(timer.Token);
+            var feed = new FeedConnection(response, body, dispatcher.Monitor, endpoint);
+            response = null;
             return (feed, null);
         }
         catch (Exception failed) when (failed is HttpRequestException or SocketException or IOException or OperationCanceledException)
         {
             cancellation.ThrowIfCancellationRequested();
-            return (null, Lost(failed, "no answer in time", ""));
+            return (null, Lost(failed, timer.Reason, ""));
         }
         finally
         {
             response?.Dispose();
-            either.Dispose();
-            end?.Dispose();
         }
     }
 
@@ -85,14 +88,15 @@ internal sealed class FeedConnection : IDisposable
                 }
 
                 MakeRoom();
-                _end.CancelAfter(_silence);
-                using var either = CancellationTokenSource.CreateLinkedTokenSource(_end.Token, cancellation);
-                var count = await _body.ReadAsync(_buffer.AsMemory(_length), either.Token);
+                // Only a read has a timer: while the caller works on an event, nobody waits for the node.
+                using var timer = new AttemptTimer(_monitor, _endpoint, _limits, cancellation);
+                var count = await _body.ReadAsync(_buffer.AsMemory(_length), timer.Token);
                 if (count == 0)
                 {
                     return (null, new Attempt.Lost("the feed ended", new EndOfStreamException()));
                 }
 
+                timer.Received();
                 _length += count;
             }
         }
@@ -104,11 +108,7 @@ internal sealed class FeedConnection : IDisposable
     }
 
     /// <inheritdoc/>
-    public void Dispose()
-    {
-        _response.Dispose();
-        _end.Dispose();
-    }
+    public void Dispose() => _response.Dispose();
 
     private static Attempt.Lost Lost(Exception failed, string late, string broken) =>
         new(failed is OperationCanceledException ? late : broken + failed.GetBaseException().Message, failed);

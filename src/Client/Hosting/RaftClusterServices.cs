@@ -101,7 +101,7 @@ public static partial class RaftClusterServices
             }
         }
 
-        var options = settings.ToOptions(provider.GetService<TimeProvider>() ?? TimeProvider.System) with
+        var options = settings.ToUncheckedOptions() with
         {
             LoggerFactory = provider.GetService<ILoggerFactory>(),
             MeterFactory = provider.GetService<IMeterFactory>(),

@@ -7,6 +7,8 @@ namespace RaftCluster.Client;
 /// <summary>What a configuration says of a client: as <see cref="RaftClusterOptions"/>, but settable and bindable.</summary>
 public sealed class RaftClusterSettings
 {
+    private TimeSpan? _patience;
+
     /// <summary>The base URLs of one or more nodes: <c>http://host:port</c>.</summary>
     public IList<string> Endpoints { get; } = [];
 
@@ -35,7 +37,11 @@ public sealed class RaftClusterSettings
     public string? KeyFile { get; set; }
 
     /// <inheritdoc cref="RaftClusterOptions.Patience"/>
-    public TimeSpan Patience { get; set; } = TimeSpan.FromSeconds(10);
+    public TimeSpan Patience
+    {
+        get => _patience ?? TimeSpan.FromSeconds(10);
+        set => _patience = value;
+    }
 
     /// <summary>How long a call may take with all its retries: <see cref="Patience"/> by .NET's name.</summary>
     public TimeSpan Timeout
@@ -49,6 +55,15 @@ public sealed class RaftClusterSettings
 
     /// <inheritdoc cref="RaftClusterOptions.ConnectTimeout"/>
     public TimeSpan ConnectTimeout { get; set; } = TimeSpan.FromSeconds(2);
+
+    /// <inheritdoc cref="RaftClusterOptions.SilenceTimeout"/>
+    public TimeSpan SilenceTimeout { get; set; } = TimeSpan.FromMilliseconds(1200);
+
+    /// <summary>
+    /// The clock of renewals, retries and timeouts; null for the system's. The application's <see cref="TimeProvider"/>
+    /// does not count, because the nodes end leases by real time whatever a test's clock says.
+    /// </summary>
+    public TimeProvider? Time { get; set; }
 
     /// <inheritdoc cref="RaftClusterOptions.Consistency"/>
     public Consistency Consistency { get; set; } = Consistency.Linearizable;
@@ -81,9 +96,9 @@ public sealed class RaftClusterSettings
     /// <exception cref="OptionsValidationException">A setting is wrong; the message names it.</exception>
     public RaftClusterOptions ToOptions() => new SettingsValidation().Validate(null, this).Failures is { } faults
         ? throw new OptionsValidationException(Options.DefaultName, typeof(RaftClusterSettings), faults)
-        : ToOptions(TimeProvider.System);
+        : ToUncheckedOptions();
 
-    internal RaftClusterOptions ToOptions(TimeProvider time) => new()
+    internal RaftClusterOptions ToUncheckedOptions() => new()
     {
         ThrowOnRefusal = ThrowOnRefusal,
         Token = Token,
@@ -93,14 +108,15 @@ public sealed class RaftClusterSettings
         CertificateFile = CertificateFile,
         KeyFile = KeyFile,
         Endpoints = Endpoints.Select(endpoint => new Uri(endpoint)).ToImmutableArray(),
-        Patience = Patiences.Of(Patience),
+        StatedPatience = _patience is { } stated ? Patiences.Of(stated) : null,
+        SilenceTimeout = SilenceTimeout,
         ConnectTimeout = ConnectTimeout,
         Consistency = Consistency,
         FollowLeader = FollowLeader,
         Idempotent = Idempotent,
         GatherWrites = GatherWrites,
         Http2 = Http2,
-        Time = time,
+        Time = Time ?? TimeProvider.System,
     };
 }
 
@@ -143,6 +159,7 @@ internal sealed class SettingsValidation : IValidateOptions<RaftClusterSettings>
         }
 
         Positive($"{nameof(options.Timeout)} ({nameof(options.Patience)})", options.Patience);
+        Positive(nameof(options.SilenceTimeout), options.SilenceTimeout);
         Positive(nameof(options.ConnectTimeout), options.ConnectTimeout);
         if (options.ConnectTimeout > SettingsTimes.Longest)
         {

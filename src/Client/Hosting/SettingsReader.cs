@@ -25,6 +25,7 @@ internal static class SettingsReader
             ["Timeout"] = (settings, text) => settings.Timeout = Time(text),
             ["Patience"] = (settings, text) => settings.Patience = Time(text),
             ["ConnectTimeout"] = (settings, text) => settings.ConnectTimeout = Time(text),
+            ["SilenceTimeout"] = (settings, text) => settings.SilenceTimeout = Time(text),
             ["Consistency"] = (settings, text) => settings.Consistency = Level(text),
             ["FollowLeader"] = (settings, text) => settings.FollowLeader = Switch(text),
             ["Idempotent"] = (settings, text) => settings.Idempotent = Switch(text),

@@ -20,6 +20,8 @@ public class LeaseClient
 
     internal TimeProvider Time => _dispatcher.Time;
 
+    internal TimeProvider RenewalTime => _dispatcher.RenewalTime;
+
     /// <summary>Grants a lease, and keeps it alive until the handle is disposed of, which ends it.</summary>
     /// <param name="timeToLive">How long it lives after the last keep-alive: a second to a day.</param>
     /// <param name="owner">Whose it is, for those who look; null for nobody's.</param>

@@ -24,13 +24,13 @@ public class LeaseHandle : IAsyncDisposable
     public virtual async ValueTask DisposeAsync()
     {
         GC.SuppressFinalize(this);
-        if (await _keeper.StopAsync())
+        if (_keeper.Stop())
         {
             try
             {
                 _ = await _leases.RevokeAsync(Id, LeaseClient.Farewell(Lost), _keeper.Session, CancellationToken.None);
             }
-            catch (RaftClusterException)
+            catch (Exception failed) when (failed is RaftClusterException or ObjectDisposedException)
             {
                 // It ends by itself soon.
             }

@@ -1,3 +1,5 @@
+using System.Diagnostics;
+
 namespace RaftCluster.Client;
 
 /// <summary>
@@ -5,8 +7,10 @@ namespace RaftCluster.Client;
 /// counts begins after the request went out, so a time counted from then can only be too short, and "lost" is never said
 /// too late, whatever the network did.
 /// </summary>
-internal sealed class LeaseKeeper : IAsyncDisposable
+internal sealed class LeaseKeeper : IDisposable
 {
+    private static readonly TimeSpan _shortestPause = TimeSpan.FromMilliseconds(1);
+
     private readonly LeaseClient _leases;
     private readonly long _id;
     private readonly TimeSpan _timeToLive;
@@ -14,21 +18,20 @@ internal sealed class LeaseKeeper : IAsyncDisposable
     private readonly CancellationTokenSource _lost = new();
     private readonly CancellationTokenSource _stop = new();
     private readonly ITimer _end;
-    private readonly Task _keeping;
     private long _countedFrom;
     private int _stopped;
 
     internal LeaseKeeper(LeaseClient leases, long id, TimeSpan timeToLive, long countedFrom, string? session)
     {
         Session = session;
-        (_leases, _id, _timeToLive, _time, _countedFrom) = (leases, id, timeToLive, leases.Time, countedFrom);
+        (_leases, _id, _timeToLive, _time, _countedFrom) = (leases, id, timeToLive, leases.RenewalTime, countedFrom);
         Lost = _lost.Token;
         _end = _time.CreateTimer(static keeper => ((LeaseKeeper)keeper!).AtEnd(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         SetEnd();
         // The caller's context, its trace above all, must not last as long as the lease.
         using (ExecutionContext.SuppressFlow())
         {
-            _keeping = Task.Run(KeepAsync);
+            _ = KeepAsync(_stop.Token);
         }
     }
 
@@ -41,30 +44,31 @@ internal sealed class LeaseKeeper : IAsyncDisposable
 
     /// <summary>Ends the keeping, but not the lease.</summary>
     /// <returns>Whether it was this call that ended it.</returns>
-    internal async Task<bool> StopAsync()
+    internal bool Stop()
     {
         if (Interlocked.Exchange(ref _stopped, 1) == 1)
         {
             return false;
         }
 
-        await _stop.CancelAsync();
-        await _keeping;
-        await _end.DisposeAsync();
+        // Nobody waits for a keep-alive that is under way: the caller would go on on the renewal's thread.
+        _stop.Cancel();
+        _end.Dispose();
         _stop.Dispose();
         return true;
     }
 
-    public async ValueTask DisposeAsync() => _ = await StopAsync();
+    public void Dispose() => _ = Stop();
 
-    private async Task KeepAsync()
+    private async Task KeepAsync(CancellationToken stop)
     {
-        var pause = Positive((_timeToLive / 3) - Elapsed);
+        var pause = (_timeToLive / 3) - Elapsed;
         try
         {
             while (true)
             {
-                await Task.Delay(pause, _time, _stop.Token);
+                // Even a renewal that is due goes through the timer, and so off the thread of the caller.
+                await Task.Delay(pause > _shortestPause ? pause : _shortestPause, _time, stop).ConfigureAwait(false);
                 var left = _timeToLive - Elapsed;
                 if (left <= TimeSpan.Zero || Lost.IsCancellationRequested)
                 {
@@ -75,7 +79,7 @@ internal sealed class LeaseKeeper : IAsyncDisposable
                 try
                 {
                     // Half of what is left, so that a node that keeps silent does not use it all up.
-                    if (await _leases.KeepAsync(_id, left / 2, Session, _stop.Token) is not { } sentAt)
+                    if (await RenewAsync(left / 2, stop) is not { } sentAt)
                     {
                         Lose();
                         return;
@@ -83,19 +87,26 @@ internal sealed class LeaseKeeper : IAsyncDisposable
 
                     Volatile.Write(ref _countedFrom, sentAt);
                     SetEnd();
-                    pause = Positive((_timeToLive / 3) - Elapsed);
+                    pause = (_timeToLive / 3) - Elapsed;
                 }
-                catch (RaftClusterException)
+                catch (Exception) when (!stop.IsCancellationRequested)
                 {
                     // Nobody served it: tried again until the time is over, which ends the lease here whatever the cause was.
                     pause = _timeToLive / 20;
                 }
             }
         }
-        catch (OperationCanceledException)
+        catch (Exception) when (stop.IsCancellationRequested)
         {
             // Stopped.
         }
+    }
+
+    private async Task<long?> RenewAsync(TimeSpan patience, CancellationToken stop)
+    {
+        // Whoever moves a test's clock lends its thread, but not its trace.
+        Activity.Current = null;
+        return await _leases.KeepAsync(_id, patience, Session, stop);
     }
 
     private TimeSpan Elapsed => _time.GetElapsedTime(Volatile.Read(ref _countedFrom));

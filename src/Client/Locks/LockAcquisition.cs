@@ -46,7 +46,7 @@ internal sealed class LockAcquisition(
             }
 
             // A node may end a wait early, when it stops or loses its leadership. The same owner keeps its place meanwhile.
-            await Task.Delay(_pause, dispatcher.Time, cancellation);
+            await BlockingCalls.DelayAsync(_pause, dispatcher.Time, cancellation);
         }
     }
 

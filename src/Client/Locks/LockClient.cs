@@ -144,7 +144,7 @@ public class LockClient
         {
             _ = await ReleaseAsync(name, new LockRelease { Owner = owner, Patience = _farewell }, CancellationToken.None);
         }
-        catch (RaftClusterException)
+        catch (Exception failed) when (failed is RaftClusterException or ObjectDisposedException)
         {
             // What is left of it ends with its time to live.
         }

@@ -38,7 +38,7 @@ public class LockHandle : IAsyncDisposable
     /// <param name="cancellation">Gives up; the lock then ends with its time to live.</param>
     /// <returns>Whether it was held until now; false when it had been lost, or released before.</returns>
     public virtual async Task<bool> ReleaseAsync(CancellationToken cancellation = default) =>
-        await _keeper.StopAsync()
+        _keeper.Stop()
         && await _locks.ReleaseAsync(
             Name,
             new LockRelease { Fence = Fence.Number, Patience = LeaseClient.Farewell(Lost).Patience },
@@ -53,7 +53,7 @@ public class LockHandle : IAsyncDisposable
         {
             _ = await ReleaseAsync();
         }
-        catch (RaftClusterException)
+        catch (Exception failed) when (failed is RaftClusterException or ObjectDisposedException)
         {
             // It ends by itself soon.
         }

@@ -7,10 +7,25 @@ namespace RaftCluster.Client;
 /// <summary>An HTTP response as an <see cref="Attempt.Answered"/>.</summary>
 internal static class AnswerReader
 {
+    /// <summary>A body up to this length comes in a few packets, so its progress tells nothing.</summary>
+    private const int ShortBody = 4 << 10;
+
+    /// <summary>A stated length is believed up to here, before the bytes have come.</summary>
+    private const int LongestFirstBuffer = 4 << 20;
+
+    /// <summary>Reads a response, and tells the attempt's timer, if there is one, that its bytes flow.</summary>
     internal static async Task<Attempt.Answered> ReadAsync(
-        HttpResponseMessage response, TimeProvider time, CancellationToken cancellation, int? longest = null)
+        HttpResponseMessage response,
+        TimeProvider time,
+        AttemptTimer? timer,
+        int? longest,
+        CancellationToken cancellation)
     {
-        var body = longest is { } most ? await ReadAsync(response.Content, most, cancellation) : await response.Content.ReadAsByteArrayAsync(cancellation);
+        timer?.Received();
+        var content = response.Content;
+        var body = longest is null && content.Headers.ContentLength <= ShortBody
+            ? await content.ReadAsByteArrayAsync(cancellation)
+            : await ReadLongAsync(content, longest ?? Array.MaxLength, timer, cancellation);
         return new Attempt.Answered(
             response.StatusCode,
             Headers(response),
@@ -20,21 +35,36 @@ internal static class AnswerReader
     }
 
     /// <exception cref="AnswerTooLongException">It is longer than that.</exception>
-    private static async Task<byte[]> ReadAsync(HttpContent content, int most, CancellationToken cancellation)
+    private static async Task<byte[]> ReadLongAsync(
+        HttpContent content, int longest, AttemptTimer? timer, CancellationToken cancellation)
     {
+        var stated = content.Headers.ContentLength;
         await using var body = await content.ReadAsStreamAsync(cancellation);
-        using var all = new MemoryStream();
-        var chunk = new byte[64 << 10];
-        while (await body.ReadAsync(chunk, cancellation) is > 0 and var count)
+        var buffer = new byte[Math.Clamp(stated ?? ShortBody, 1, LongestFirstBuffer)];
+        var length = 0;
+        while (length != stated)
         {
-            all.Write(chunk, 0, count);
-            if (all.Length > most)
+            if (length == buffer.Length)
+            {
+                Array.Resize(ref buffer, (int)Math.Min(2L * length, stated ?? Array.MaxLength));
+            }
+
+            var count = await body.ReadAsync(buffer.AsMemory(length), cancellation);
+            if (count == 0)
+            {
+                break;
+            }
+
+            timer?.Received();
+            length += count;
+            if (length > longest)
             {
                 throw new AnswerTooLongException();
             }
         }
 
-        return all.ToArray();
+        Array.Resize(ref buffer, length);
+        return buffer;
     }
 
     private static AnswerHeaders Headers(HttpResponseMessage response)

@@ -47,4 +47,9 @@ internal static class HeaderText
         _ when System.Text.Rune.DecodeFromUtf16(rest, out var letter, out _) is System.Buffers.OperationStatus.Done => $"'{letter}' (U+{letter.Value:X4})",
         var half => $"half a surrogate pair (U+{(int)half:X4})",
     };
+
+    /// <summary>Gives a response a header as it came.</summary>
+    internal static void PutReceived(this HttpResponseMessage response, string name, string value) =>
+        _ = response.Headers.TryAddWithoutValidation(name, value)
+            || response.Content.Headers.TryAddWithoutValidation(name, value);
 }

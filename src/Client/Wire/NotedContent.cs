@@ -7,8 +7,11 @@ namespace RaftCluster.Client;
 /// failure before it is certain. Every write has one, if only an empty one: <see cref="SocketsHttpHandler"/>
 /// silently repeats a request without a body when its connection dies, which a write must never be.
 /// </summary>
-internal sealed class NotedContent(ReadOnlyMemory<byte> body) : HttpContent
+internal sealed class NotedContent(ReadOnlyMemory<byte> body, AttemptTimer timer) : HttpContent
 {
+    /// <summary>A longer body goes out in parts, each of which tells the timer that the link carries bytes.</summary>
+    private const int PartLength = 16 << 10;
+
     private volatile bool _begun;
 
     internal bool Begun => _begun;
@@ -18,10 +21,24 @@ internal sealed class NotedContent(ReadOnlyMemory<byte> body) : HttpContent
     protected override Task SerializeToStreamAsync(Stream stream, TransportContext? context) =>
         SerializeToStreamAsync(stream, context, CancellationToken.None);
 
-    protected override Task SerializeToStreamAsync(Stream stream, TransportContext? context, CancellationToken cancellationToken)
+    protected override Task SerializeToStreamAsync(
+        Stream stream, TransportContext? context, CancellationToken cancellationToken)
     {
         _begun = true;
-        return stream.WriteAsync(body, cancellationToken).AsTask();
+        return body.Length <= PartLength
+            ? stream.WriteAsync(body, cancellationToken).AsTask()
+            : WritePartsAsync(stream, cancellationToken);
+    }
+
+    protected override void SerializeToStream(
+        Stream stream, TransportContext? context, CancellationToken cancellationToken)
+    {
+        _begun = true;
+        for (var at = 0; at < body.Length; at += PartLength)
+        {
+            stream.Write(PartAt(at).Span);
+            timer.Sent(body.Length);
+        }
     }
 
     protected override bool TryComputeLength(out long length)
@@ -29,4 +46,15 @@ internal sealed class NotedContent(ReadOnlyMemory<byte> body) : HttpContent
         length = body.Length;
         return true;
     }
+
+    private async Task WritePartsAsync(Stream stream, CancellationToken cancellationToken)
+    {
+        for (var at = 0; at < body.Length; at += PartLength)
+        {
+            await stream.WriteAsync(PartAt(at), cancellationToken).ConfigureAwait(false);
+            timer.Sent(body.Length);
+        }
+    }
+
+    private ReadOnlyMemory<byte> PartAt(int at) => body.Slice(at, Math.Min(PartLength, body.Length - at));
 }

@@ -18,6 +18,9 @@ internal sealed class ForwardingQueue(IPeerLink to, long mostWaiting)
 
     public IPeerLink To => to;
 
+    /// <summary>Ends the wait for a frame's response, when another leader is known.</summary>
+    public Func<CancellationToken> WhenReplaced { get; init; } = static () => CancellationToken.None;
+
     /// <summary>See <see cref="ProposalForwarder.ProposeAsync"/>.</summary>
     public async ValueTask<Proposal[]?> ProposeAsync(ProposalBatch batch, CancellationToken cancellation)
     {
@@ -107,9 +110,16 @@ internal sealed class ForwardingQueue(IPeerLink to, long mostWaiting)
     {
         Proposal[]?[]? answers = null;
         PeerUnavailableException? lost = null;
+        var replaced = WhenReplaced();
+        var isSent = !replaced.IsCancellationRequested;
         try
         {
-            answers = await to.ProposeAsync([.. batches.Select(pending => pending.Batch)], CancellationToken.None).ConfigureAwait(false);
+            replaced.ThrowIfCancellationRequested();
+            answers = await to.ProposeAsync([.. batches.Select(pending => pending.Batch)], replaced).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (replaced.IsCancellationRequested)
+        {
+            lost = new PeerUnavailableException("the leader was replaced before it answered") { IsSent = isSent };
         }
         catch (PeerUnavailableException unavailable)
         {

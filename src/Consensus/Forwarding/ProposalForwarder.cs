@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Consensus.Forwarding;
 /// A follower's way to have the leader propose something: the transactions travel without the requests that want them, and
 /// all that came while one frame was under way share the next.
 /// </summary>
-internal sealed class ProposalForwarder(PeerTable peers, ConsensusOptions options)
+internal sealed class ProposalForwarder(PeerTable peers, LeaderReplacement replacement, ConsensusOptions options)
 {
     private readonly Lock _gate = new();
     private ForwardingQueue? _queue;
@@ -22,7 +22,7 @@ internal sealed class ProposalForwarder(PeerTable peers, ConsensusOptions option
     /// </returns>
     public ValueTask<Proposal[]?> ProposeAsync(Member leader, ProposalBatch batch, CancellationToken cancellation) =>
         peers.Find(leader.Id)?.Link is { TakesProposals: true } link
-            ? QueueTo(link).ProposeAsync(batch, cancellation)
+            ? QueueTo(link, leader).ProposeAsync(batch, cancellation)
             : ValueTask.FromResult<Proposal[]?>(null);
 
     /// <summary>Lets go of what waits for a leader that leads no more: a frame that is under way to it may never be answered.</summary>
@@ -39,7 +39,7 @@ internal sealed class ProposalForwarder(PeerTable peers, ConsensusOptions option
         }
     }
 
-    private ForwardingQueue QueueTo(IPeerLink link)
+    private ForwardingQueue QueueTo(IPeerLink link, Member leader)
     {
         if (Volatile.Read(ref _queue) is { } known && known.To == link)
         {
@@ -51,10 +51,13 @@ internal sealed class ProposalForwarder(PeerTable peers, ConsensusOptions option
             if (_queue?.To != link)
             {
                 _queue?.Close();
-                _queue = new ForwardingQueue(link, options.MaximumPendingBytes);
+                _queue = NewQueue(link, leader);
             }
 
             return _queue!;
         }
     }
+
+    private ForwardingQueue NewQueue(IPeerLink link, Member leader) =>
+        new(link, options.MaximumPendingBytes) { WhenReplaced = () => replacement.WhenReplaced(leader) };
 }

@@ -135,6 +135,9 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
         Core.Known.Watch.WaitForChangeAsync(known, limit, cancellation);
 
     /// <inheritdoc/>
+    public CancellationToken WhenReplaced(Member leader) => Core.Known.Watch.Replacement.WhenReplaced(leader);
+
+    /// <inheritdoc/>
     public ValueTask<LeadershipResult> HandOverAsync(string? to, CancellationToken cancellation) =>
         Core.Changes.HandOverAsync(to, cancellation);
 

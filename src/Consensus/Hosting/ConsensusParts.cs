@@ -53,7 +53,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
         raft.FirstWrite = storage.FirstWrite.Index;
         core.Committed = applying.Wake;
         progress.Applied.OnWait = revisions.OnWait = applying.Hurry;
-        Forwarder = new ProposalForwarder(core.Peers, options);
+        Forwarder = new ProposalForwarder(core.Peers, core.Known.Watch.Replacement, options);
         if (options.Room is { } room)
         {
             var roomNow = options.RoomNow ?? room;

@@ -62,7 +62,8 @@ internal sealed partial class RaftCore : IAsyncDisposable
         // Reads and writes.
         var probe = Probe = new QuorumProbe(self, raft, log, lists, peers, time);
         LeaderIndex = new LeaderReadIndex(raft, progress, log, probe);
-        ReadIndex = new ClusterReadIndex(options, known, LeaderIndex, new FollowerReadIndex(peers), time);
+        var followerIndex = new FollowerReadIndex(peers, known.Watch.Replacement);
+        ReadIndex = new ClusterReadIndex(options, known, LeaderIndex, followerIndex, time);
         Versions = new StateVersionGate(
             options, log, progress, lists, () => raft.LeadsWithCommit, () => storage.Applied.Revision, time);
         var matches = new VoterMatches(peers, () => votes.Term);

@@ -4,13 +4,18 @@ namespace RaftCluster.Node.Consensus.Raft;
 /// <param name="leader">Who leads now, as far as this node knows.</param>
 internal sealed class LeaderWatch(Func<Member?> leader)
 {
+    private readonly Func<Member?> _leader = leader;
     private TaskCompletionSource _change = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Member? _seen;
+
+    /// <summary>Ends the requests to a leader that was replaced.</summary>
+    public LeaderReplacement Replacement { get; } = new(leader, TimeProvider.System);
 
     /// <summary>Something changed: wakes who waits if it concerns the leader.</summary>
     public void Look()
     {
-        var now = leader();
+        Replacement.Look();
+        var now = _leader();
         if (Interlocked.Exchange(ref _seen, now) != now)
         {
             Interlocked.Exchange(ref _change, new(TaskCreationOptions.RunContinuationsAsynchronously)).TrySetResult();
@@ -20,14 +25,14 @@ internal sealed class LeaderWatch(Func<Member?> leader)
     /// <summary>The leader, once there is one.</summary>
     /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
     public ValueTask<Member> WaitAsync(CancellationToken cancellation) =>
-        leader() is { } known ? ValueTask.FromResult(known) : WaitSlowlyAsync(cancellation);
+        _leader() is { } known ? ValueTask.FromResult(known) : WaitSlowlyAsync(cancellation);
 
     /// <summary>Waits until another than <paramref name="known"/> leads, or nobody does, but not longer than <paramref name="limit"/>.</summary>
     /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
     public async ValueTask WaitForChangeAsync(Member? known, TimeSpan limit, CancellationToken cancellation)
     {
         var changed = Volatile.Read(ref _change).Task;
-        if (leader() == known)
+        if (_leader() == known)
         {
             // At the limit: it may have committed in its own term meanwhile, which nobody tells a follower, so ask again.
             await changed.WaitAsync(limit, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -59,7 +64,7 @@ internal sealed class LeaderWatch(Func<Member?> leader)
         while (true)
         {
             var changed = Volatile.Read(ref _change).Task;
-            if (leader() is { } known)
+            if (_leader() is { } known)
             {
                 return known;
             }

@@ -62,9 +62,21 @@ internal abstract class Write : Change, IAuthorizable
     /// <summary>Whether a follower can tell what the outcome of <see cref="Change.Ahead"/> means. If not, the leader gets the whole request.</summary>
     public virtual ValueTask<bool> CanConcludeAsync(RequestContext request, Outcome outcome, Deadline deadline) => new(true);
 
+    /// <summary>
+    /// Whether this node repeats a write under its key, because a leader did not respond. Only what the log says of the
+    /// key settles that. Any other rejection is of the repeat alone, and leaves the outcome unknown.
+    /// </summary>
+    public static bool IsInDoubt(RequestContext request) =>
+        request.MayBeDone && request.Options.IsRepeatable && !request.IsRepeatable;
+
     /// <summary>The result of what the leader decided. It notes in the request whether that is fresh, and whether it is a replay.</summary>
     public Result ResultOf(RequestContext request, Decision decision)
     {
+        if (IsInDoubt(request) && decision.Proposal is not (Proposal.Done or Proposal.Accepted))
+        {
+            return new Result.Refused(Forwarding.TooLate(request));
+        }
+
         if (decision.Refusal is { } refusal)
         {
             // Decided by rows that are certainly as new as the request.

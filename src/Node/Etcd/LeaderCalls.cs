@@ -22,9 +22,6 @@ internal static class LeaderCalls
     /// <summary>Stands for an answer that the leader has to give. No client ever sees it.</summary>
     public static readonly EtcdStatus AskLeader = new(StatusCode.Unavailable, "");
 
-    /// <summary>A leader that is cut off never answers, so a repeatable call is sent anew after this time.</summary>
-    private static readonly TimeSpan _oneTry = TimeSpan.FromSeconds(2);
-
     /// <summary>Answers a call that only the leader can answer.</summary>
     /// <param name="call">The call, which knows what it is asking.</param>
     /// <param name="here">Answers it on a node that leads, with <see cref="AskLeader"/> when it leads no
@@ -55,16 +52,10 @@ internal static class LeaderCalls
         body.Headers.TryAddWithoutValidation("Content-Type", GrpcStream.ContentType);
         request.Headers.TryAddWithoutValidation("TE", "trailers");
         request.Headers.TryAddWithoutValidation(GrpcStream.Timeout, GrpcStream.ShowTimeout(deadline.LeftForLeader));
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token);
-        if (method.IsRepeatable)
-        {
-            limit.CancelAfter(_oneTry);
-        }
-
         try
         {
-            using var answer = await forwarder.SendAsync(request, limit.Token);
-            var status = await ReadAsync(call, answer, limit.Token);
+            using var answer = await forwarder.SendAsync(request, deadline.Token);
+            var status = await ReadAsync(call, answer, deadline.Token);
             var isOver = status.Code == StatusCode.Unavailable && status != EtcdStatus.NotCapable;
             return status == EtcdStatus.NotLeader || (isOver && method.IsRepeatable)
                 ? (Forwarded.NothingDone, null)

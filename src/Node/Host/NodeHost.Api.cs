@@ -117,7 +117,7 @@ internal sealed partial class NodeHost
             Backups = backups,
             LockQueue = new LockQueue(leases, store),
             LockExits = new LockExits(consensus, store),
-            LockVisits = new LockVisits(consensus, time),
+            LockVisits = new LockVisits(consensus, new LockQueue(leases, store), time),
             Definitions = definitions,
             Space = space,
             Audit = audit,

@@ -4,13 +4,14 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Leases;
 
 /// <summary>
-/// The requests for locks that are open on this node, by lock and owner. When the last of an owner ends without an
-/// answer, as it does when its connection breaks, the owner may ask again within a moment and finds its place; after
-/// that its place is given up, so that nobody waits for somebody who has gone.
+/// The requests for locks that are open on this node, by lock and owner. When the last of an owner ends without a
+/// response, as it does when its connection breaks, the owner is gone. It finds its place if it asks again within a
+/// moment, but loses it as soon as its turn comes: nobody waits for somebody who has gone.
 /// </summary>
 /// <param name="consensus">The port to agreement.</param>
+/// <param name="queue">The queues.</param>
 /// <param name="time">The clock.</param>
-public sealed class LockVisits(IProposer consensus, TimeProvider time)
+public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvider time)
 {
     /// <summary>How long a place is kept for a request that is sent again.</summary>
     internal static readonly TimeSpan Grace = TimeSpan.FromSeconds(1);
@@ -18,107 +19,205 @@ public sealed class LockVisits(IProposer consensus, TimeProvider time)
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(5);
 
     private readonly Lock _gate = new();
-    private readonly Dictionary<(string Lock, string Owner), Open> _open = [];
+    private readonly Dictionary<(string Lock, string Owner), Visitor> _visitors = [];
+    private int _inGrace;
 
     /// <summary>A request has come. Dispose the result when it ends.</summary>
     public Visit Enter(string name, string owner)
     {
         lock (_gate)
         {
-            if (!_open.TryGetValue((name, owner), out var open))
+            if (!_visitors.TryGetValue((name, owner), out var visitor))
             {
-                _open.Add((name, owner), open = new Open());
+                visitor = new Visitor(name, owner);
+                _visitors.Add((name, owner), visitor);
             }
 
-            open.Count++;
-            return new Visit(this, name, owner, open);
+            visitor.Requests++;
+            return new Visit(this, visitor, visitor.Removal ?? Task.CompletedTask);
         }
     }
 
-    private void Leave(Visit visit, Open open, bool isAnswered, bool isAbandoned)
+    /// <summary>Whether an owner has gone, and still has its place.</summary>
+    public bool IsGone(string name, string owner) => FindGone(name, owner) is not null;
+
+    /// <summary>Removes the waiters who are next and have gone, so that a release does not grant them the lock.</summary>
+    public Task SkipGoneAsync(string name)
+    {
+        if (Volatile.Read(ref _inGrace) == 0 || queue.Look(name).Row is not { } row)
+        {
+            return Task.CompletedTask;
+        }
+
+        var next = row.Waiters.Select(waiter => FindGone(name, waiter.Owner)).TakeWhile(gone => gone is not null);
+        return RemoveAsync([.. next.OfType<Visitor>()]);
+    }
+
+    private Visitor? FindGone(string name, string owner)
     {
         lock (_gate)
         {
-            open.Count--;
-            open.IsAnswered |= isAnswered;
-            open.IsAbandoned |= isAbandoned;
-            if (open.Count > 0)
-            {
-                return;
-            }
-
-            if (open.IsAnswered || !open.IsAbandoned)
-            {
-                _open.Remove((visit.Lock, visit.Owner));
-                return;
-            }
+            return _visitors.GetValueOrDefault((name, owner)) is { Requests: 0 } gone ? gone : null;
         }
-
-        BackgroundTasks.Forget("abandoned lock request", OnFailure.Log, GiveUpAsync(visit, open));
     }
 
-    private async Task GiveUpAsync(Visit visit, Open open)
+    private void Leave(Visitor visitor, bool isAnswered, long abandonedLease)
     {
-        await Task.Delay(Grace, time).ConfigureAwait(false);
         lock (_gate)
         {
-            if (open.Count > 0 || !_open.TryGetValue((visit.Lock, visit.Owner), out var now) || now != open)
+            visitor.Requests--;
+            visitor.IsAnswered |= isAnswered;
+            visitor.AbandonedLease = abandonedLease == 0 ? visitor.AbandonedLease : abandonedLease;
+            if (visitor.Requests > 0)
             {
                 return;
             }
 
-            _open.Remove((visit.Lock, visit.Owner));
+            if (visitor.IsAnswered || visitor.AbandonedLease == 0)
+            {
+                Forget(visitor);
+                return;
+            }
+
+            Interlocked.Increment(ref _inGrace);
         }
 
-        // Nobody was told of a holding that began meanwhile, so nobody relies on it. What can't be proposed here and now
-        // ends with its lease.
-        if (await ProposeAsync(new Operation.LeaveQueue(visit.Lock, visit.Owner)).ConfigureAwait(false)
-            is OperationResult.LockHeld { Fence: var fence })
+        BackgroundTasks.Forget("abandoned lock request", OnFailure.Log, GiveUpAsync(visitor));
+    }
+
+    private async Task GiveUpAsync(Visitor visitor)
+    {
+        try
         {
-            await ProposeAsync(new Operation.ReleaseLock(visit.Lock, visit.Owner, fence, Force: false, DropGuard: false))
-                .ConfigureAwait(false);
+            if (await WaitForTurnAsync(visitor).ConfigureAwait(false) is not LockTurn.NotLeader)
+            {
+                await RemoveAsync([visitor]).ConfigureAwait(false);
+                return;
+            }
+
+            // The owner may have asked the next leader already. If not, its place ends with its lease.
+            lock (_gate)
+            {
+                Forget(visitor);
+            }
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _inGrace);
         }
     }
 
-    private async ValueTask<OperationResult?> ProposeAsync(Operation operation)
+    /// <returns>Null when the grace is over first.</returns>
+    private async Task<LockTurn?> WaitForTurnAsync(Visitor visitor)
     {
-        using var expiry = new CancellationTokenSource(_timeLimit, time);
-        var proposal = await consensus.ProposeAsync(
-            EntryCodec.EncodeTransaction(Transaction.Of(operation)), Durability.Quorum, expiry.Token).ConfigureAwait(false);
-        return proposal is Proposal.Done { Outcome: Outcome.Transacted { Results: [var result] } } ? result : null;
+        using var grace = new CancellationTokenSource(Grace, time);
+        try
+        {
+            return await queue.WaitAsync(visitor.Lock, visitor.Owner, grace.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (grace.IsCancellationRequested)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>
+    /// Ends the leases of those who are still gone, and so their places. Nobody was told of a holding that began
+    /// meanwhile, so nobody relies on it. A lease that can't be ended here and now runs out.
+    /// </summary>
+    private async Task RemoveAsync(List<Visitor> gone)
+    {
+        var removal = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        long[] leases;
+        lock (_gate)
+        {
+            gone.RemoveAll(visitor => visitor.Requests > 0 || visitor.Removal is not null || !IsKnown(visitor));
+            leases = [.. gone.Select(visitor => visitor.AbandonedLease)];
+            foreach (var visitor in gone)
+            {
+                visitor.Removal = removal.Task;
+                visitor.AbandonedLease = 0;
+            }
+        }
+
+        if (leases.Length == 0)
+        {
+            return;
+        }
+
+        try
+        {
+            using var expiry = new CancellationTokenSource(_timeLimit, time);
+            var end = EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([.. leases], Term: 0)));
+            await consensus.ProposeAsync(end, Durability.Quorum, expiry.Token).ConfigureAwait(false);
+        }
+        finally
+        {
+            lock (_gate)
+            {
+                gone.ForEach(visitor => visitor.Removal = null);
+                gone.ForEach(Forget);
+            }
+
+            removal.SetResult();
+        }
+    }
+
+    private bool IsKnown(Visitor visitor) => _visitors.GetValueOrDefault((visitor.Lock, visitor.Owner)) == visitor;
+
+    private void Forget(Visitor visitor)
+    {
+        if (visitor is { Requests: 0, Removal: null } && IsKnown(visitor))
+        {
+            _visitors.Remove((visitor.Lock, visitor.Owner));
+        }
     }
 
     /// <summary>One request.</summary>
     public sealed class Visit : IDisposable
     {
         private readonly LockVisits _visits;
-        private readonly Open _of;
+        private readonly Visitor _visitor;
         private bool _isAnswered;
-        private bool _isAbandoned;
+        private long _abandonedLease;
 
-        internal Visit(LockVisits visits, string name, string owner, Open open) =>
-            (_visits, Lock, Owner, _of) = (visits, name, owner, open);
+        internal Visit(LockVisits visits, Visitor visitor, Task admitted)
+        {
+            _visits = visits;
+            _visitor = visitor;
+            Admitted = admitted;
+        }
 
-        internal string Lock { get; }
-
-        internal string Owner { get; }
+        /// <summary>
+        /// Ends when the request may be proposed. Before that it could be told of a holding whose end is under way.
+        /// </summary>
+        public Task Admitted { get; }
 
         /// <summary>The owner knows what it has: nothing is given up for it.</summary>
         public void Answered() => _isAnswered = true;
 
-        /// <summary>The client has left.</summary>
-        public void Abandoned() => _isAbandoned = true;
+        /// <summary>The client has left, and was never told that it holds the lock by this lease.</summary>
+        public void Abandoned(long lease) => _abandonedLease = lease;
 
         /// <inheritdoc/>
-        public void Dispose() => _visits.Leave(this, _of, _isAnswered, _isAbandoned);
+        public void Dispose() => _visits.Leave(_visitor, _isAnswered, _abandonedLease);
     }
 
-    internal sealed class Open
+    /// <summary>An owner at a lock.</summary>
+    internal sealed class Visitor(string name, string owner)
     {
-        public int Count { get; set; }
+        public string Lock => name;
+
+        public string Owner => owner;
+
+        public int Requests { get; set; }
 
         public bool IsAnswered { get; set; }
 
-        public bool IsAbandoned { get; set; }
+        /// <summary>The lease of a place or holding that its client has left; 0 for none.</summary>
+        public long AbandonedLease { get; set; }
+
+        /// <summary>The proposal that ends that lease, while it is under way.</summary>
+        public Task? Removal { get; set; }
     }
 }

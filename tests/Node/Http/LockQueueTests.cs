@@ -113,6 +113,48 @@ public sealed class LockQueueTests
     }
 
     [Fact]
+    public async Task Release_by_a_waiting_owner_ends_its_wait()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await AcquireAsync(node, "x");
+        var waiting = await WaitingAsync(node, node, "y");
+
+        var left = await node.SendAsync("DELETE", "/v1/locks/a?owner=y", null, "Idempotency-Key: k");
+
+        Assert.Equal(200, left.Status);
+        Assert.Empty(Waiters(node));
+        Assert.Equal((409, "held"), await CodeAsync(waiting));
+        Assert.Equal("x", Row(node)!.Holder!.Owner);
+
+        // A late repeat of that release does not end the owner's next wait.
+        var again = await WaitingAsync(node, node, "y");
+        Assert.Equal(200, (await node.SendAsync("DELETE", "/v1/locks/a?owner=y", null, "Idempotency-Key: k")).Status);
+        Assert.Equal(409, (await node.SendAsync("DELETE", "/v1/locks/a?owner=nobody")).Status);
+        await node.SendAsync("DELETE", "/v1/locks/a?owner=x");
+        Assert.Equal("y", Text(await again, "owner"));
+    }
+
+    [Fact]
+    public async Task Release_grants_nothing_to_a_waiter_that_is_known_to_be_gone()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await AcquireAsync(node, "x");
+        using var leaving = new CancellationTokenSource();
+        var left = await WaitingAsync(node, node, "y", leaving: leaving);
+        var next = await WaitingAsync(node, node, "z");
+        await leaving.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => left);
+        while (!node.Services.LockVisits.IsGone("a", "y") && Waiters(node).Contains("y"))
+        {
+            await Task.Delay(1, Cancellation);
+        }
+
+        var released = await node.SendAsync("DELETE", "/v1/locks/a?owner=x");
+
+        Assert.Equal(released.Revision, Number(await next, "fence"));
+    }
+
+    [Fact]
     public async Task Waiter_that_asks_again_under_its_name_keeps_its_place()
     {
         await using var node = await TestNode.LeaderAsync();

@@ -249,6 +249,11 @@ internal sealed partial class TestConsensus(Member self, ImmutableArray<Member> 
         return LedTerm;
     }
 
+    /// <summary>Stands for the news that another member leads.</summary>
+    public CancellationToken Replaced { get; set; }
+
+    public CancellationToken WhenReplaced(Member leader) => leader == Leadership.Leader ? Replaced : new(true);
+
     public ValueTask ResignAsync(CancellationToken cancellation)
     {
         Resigned = true;

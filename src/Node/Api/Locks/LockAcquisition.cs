@@ -38,9 +38,19 @@ internal sealed class LockAcquisition : Write, IDisposable
         caller.Require(Right.Write) ?? RequestAccess.OfLock(caller, _acquire.Name, _acquire.Guards);
 
     /// <inheritdoc/>
-    public override Plan Prepare(RequestContext request)
+    public override async ValueTask<Decision> DecideAsync(
+        RequestContext request, IdempotencyOptions? key, Deadline deadline)
     {
         _visit ??= Node.LockVisits.Enter(_acquire.Name, _acquire.Owner);
+        await _visit.Admitted;
+        // A node that was paused finds requests whose clients have long gone elsewhere.
+        request.Aborted.ThrowIfCancellationRequested();
+        return await base.DecideAsync(request, key, deadline);
+    }
+
+    /// <inheritdoc/>
+    public override Plan Prepare(RequestContext request)
+    {
         _seen = Node.Store.Applied.Revision;
         return Plan.Propose(EntryCodec.EncodeTransaction(Transaction.Of(_acquire)));
     }
@@ -91,6 +101,8 @@ internal sealed class LockAcquisition : Write, IDisposable
         {
             switch (await Node.LockQueue.WaitAsync(_acquire.Name, _acquire.Owner, expiry.Token))
             {
+                case LockTurn.Holds turn when _request.Aborted.IsCancellationRequested:
+                    return Abandon(turn.Lease);
                 case LockTurn.Holds turn:
                     _request.IsFresh = true;
                     return Held(new OperationResult.LockHeld(turn.Fence, turn.Lease, turn.Since), turn.Term, turn.Revision);
@@ -130,8 +142,7 @@ internal sealed class LockAcquisition : Write, IDisposable
     {
         if (_request.Aborted.IsCancellationRequested)
         {
-            _visit?.Abandoned();
-            return new Result.Abandoned();
+            return Abandon(queued.Lease);
         }
 
         if (Node.Health.Ending.IsCancellationRequested)
@@ -172,7 +183,9 @@ internal sealed class LockAcquisition : Write, IDisposable
         // A lease's id is the revision that made it. What was kept of an earlier request proves nothing, on a leader that is behind either.
         if (!_request.IsReplayed && held.Lease == revision && held.Lease > _seen)
         {
-            return Held(held, TimeSpan.FromMilliseconds(_acquire.TtlMs), revision);
+            return _request.Aborted.IsCancellationRequested
+                ? Abandon(held.Lease)
+                : Held(held, TimeSpan.FromMilliseconds(_acquire.TtlMs), revision);
         }
 
         using var deadline = Deadline.Start(Left, Node.Time);
@@ -200,12 +213,18 @@ internal sealed class LockAcquisition : Write, IDisposable
         }
     }
 
+    private Result.Abandoned Abandon(long lease)
+    {
+        _visit?.Abandoned(lease);
+        return new Result.Abandoned();
+    }
+
     private Result Held(OperationResult.LockHeld held, TimeSpan ttl, long revision)
     {
         if (!_request.IsStillAdmitted)
         {
             // Its token has ended while it waited. Nobody learns the fence, and the lock passes on.
-            _visit?.Abandoned();
+            _visit?.Abandoned(held.Lease);
             return new Result.Refused(Authenticator.Over);
         }
 

@@ -1,14 +1,25 @@
+using System.Text;
+using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Locks;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Gives a lock back.</summary>
+/// <summary>Gives a lock back, or an owner's place in its queue.</summary>
 internal sealed class LockRelease(Operation.ReleaseLock release)
     : PlainWrite(EntryCodec.EncodeTransaction(Transaction.Of(release)))
 {
     /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Write) ?? RequestAccess.OfRelease(request, caller, release.Name, release.DropGuard);
+
+    /// <inheritdoc/>
+    public override async ValueTask<Decision> DecideAsync(
+        RequestContext request, IdempotencyOptions? key, Deadline deadline)
+    {
+        await request.Node.LockVisits.SkipGoneAsync(release.Name);
+        return await base.DecideAsync(request, key, deadline);
+    }
 
     /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome)
@@ -22,6 +33,9 @@ internal sealed class LockRelease(Operation.ReleaseLock release)
                 {
                     Revision = outcome.Revision,
                 });
+            case Outcome.Transacted { Results: [OperationResult.LockTaken] }
+                when PlaceAt(request, outcome.Revision) is { } place:
+                return new Result.Pending(LeaveAsync(request, place));
             case Outcome.Transacted { Results: [OperationResult.LockTaken taken] }:
                 return new Result.Refused(LeaseChecks.Held(
                     taken.Holder, taken.Fence, taken.SinceMicros, outcome.Revision, "the lock is held by another, or with another fence") with
@@ -29,5 +43,40 @@ internal sealed class LockRelease(Operation.ReleaseLock release)
             default:
                 throw new InvariantException($"no answer for {outcome}");
         }
+    }
+
+    /// <summary>
+    /// Ends the lease of a place, which is right also if its turn has come since. An entry of its own does that, so that
+    /// the release means the same to nodes of every version.
+    /// </summary>
+    private static async Task<Result> LeaveAsync(RequestContext request, LockWaiter place)
+    {
+        using var deadline = request.StartDeadline();
+        var end = EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([place.Lease], Term: 0)));
+        if (await request.Node.Consensus.ProposeAsync(end, Durability.Quorum, deadline.Token) is Proposal.Done done)
+        {
+            return new Result.LockReleased(done.Outcome.Revision);
+        }
+
+        return new Result.Refused(new Problem(ProblemCode.CommitTimeout, "nobody can say whether the queue was left")
+        {
+            Outcome = ProblemOutcome.Unknown,
+            Retryable = true,
+        });
+    }
+
+    /// <summary>The owner's place as of the release's revision, so that a replay ends no later wait.</summary>
+    private LockWaiter? PlaceAt(RequestContext request, long revision)
+    {
+        if (release is not { Owner: { } owner, Fence: 0, DropGuard: false })
+        {
+            return null;
+        }
+
+        using var view = request.Node.Store.Read();
+        var isKept = revision >= view.OldestRevision && revision <= view.Position.Revision;
+        return isKept && view.Get(SystemTables.Locks, Encoding.UTF8.GetBytes(release.Name), revision) is { } row
+            ? LockRow.Read(row.Value.Span).Waiters.FirstOrDefault(waiter => waiter.Owner == owner)
+            : null;
     }
 }

@@ -16,6 +16,9 @@ internal abstract class ForwardedProposal
     /// </summary>
     protected virtual bool IsTraced => true;
 
+    /// <summary>Whether the request is one <see cref="Write"/>, which its idempotency key covers whole.</summary>
+    public virtual bool IsSingleWrite => false;
+
     /// <summary>Tries it.</summary>
     /// <returns>What became of it; null when it is not to be had: then nothing was done, and the request itself may be sent.</returns>
     public async ValueTask<Forwarded?> TryAsync(RequestContext request, Member leader, Deadline deadline)

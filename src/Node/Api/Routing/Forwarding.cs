@@ -59,7 +59,7 @@ internal static class Forwarding
             }
 
             var forwarded = (proposal is null ? null : await proposal.TryAsync(request, leader, deadline))
-                ?? await request.ForwardAsync(leader, body, deadline);
+                ?? await ForwardAsync(request, leader, body, deadline);
             node.Diagnosis.Metrics.Reads.Forwarded(forwarded);
             return forwarded switch
             {
@@ -67,6 +67,7 @@ internal static class Forwarding
                 Forwarded.NothingDone => await PauseAsync(request, leader, tries, deadline),
                 _ when !request.MayChange => await PauseAsync(request, leader, tries, deadline),
                 _ when request.IsRepeatable && !request.Aborted.IsCancellationRequested => await AgainAsync(request, leader, tries, deadline),
+                _ when MayRepeatUnderKey(request, proposal, deadline) => await AgainAsync(request, leader, tries, deadline),
                 _ => new Result.Refused(new Problem(
                     ProblemCode.CommitTimeout, $"no answer came from the leader, {leader.Id}, after the write was sent to it")
                 {
@@ -89,6 +90,21 @@ internal static class Forwarding
             Retryable = true,
         }
         : new Problem(ProblemCode.NoLeader, "no leader answered in time; nothing was done") { Retryable = true };
+
+    /// <summary>Sends the request itself, and waits no longer than its leader leads.</summary>
+    private static async ValueTask<Forwarded> ForwardAsync(
+        RequestContext request, Member leader, ReadOnlyMemory<byte> body, Deadline deadline)
+    {
+        using var attempt = Deadline.Start(deadline.Left, request.Node.Time);
+        using var withRequest = attempt.EndWith(deadline.Token);
+        using var withLeader = attempt.EndWith(request.Node.Consensus.WhenReplaced(leader));
+        return await request.ForwardAsync(leader, body, attempt);
+    }
+
+    /// <summary>A write with an idempotency key is sent once more. See <see cref="Write.IsInDoubt"/>.</summary>
+    private static bool MayRepeatUnderKey(RequestContext request, ForwardedProposal? proposal, Deadline deadline) =>
+        proposal is { IsSingleWrite: true } && request.Options.IsRepeatable && !request.MayBeDone
+        && !deadline.IsOver && !request.Aborted.IsCancellationRequested;
 
     private static async ValueTask<Result?> RefuseUnlessElectedAsync(RequestContext request, Deadline deadline) =>
         await request.Node.Consensus.LeadsSoonAsync(deadline.Token) ? null : new Result.NotLeader();

@@ -61,6 +61,8 @@ internal static class WritePath
     /// <summary>One write, proposed without its request.</summary>
     private sealed class ByItself(Write write, ReadOnlyMemory<byte> body) : ForwardedProposal
     {
+        public override bool IsSingleWrite => true;
+
         protected override IReadOnlyList<ReadOnlyMemory<byte>>? Transactions(RequestContext request) =>
             request.RefusalUnlessKnown is null && write.Ahead(request) is { IsEmpty: false } transaction
                 ? [Proposals.Frame(KeyOf(request, body.Span), request.Options, transaction)]

@@ -42,11 +42,13 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
     /// <returns>The claim that holds the name now; or why it does not.</returns>
     public async ValueTask<(Claim? Claim, EtcdStatus? Refusal)> HoldAsync(EtcdCall call, ByteString name, long lease, ByteString value)
     {
+        call.Aborted.ThrowIfCancellationRequested();
         var own = lease == 0;
         if (own)
         {
             var grant = new LeaseGrantRequest { TTL = OwnLease };
-            var reply = await call.StepAsync(step => leases.GrantAsync(step.Asking(LeaseService.Grant, grant), grant));
+            var reply = await call.StepAsync(
+                step => leases.GrantAsync(step.Asking(LeaseService.Grant, grant), grant), outlivesClient: true);
             if (reply.Message is not LeaseGrantResponse granted)
             {
                 return (null, reply.Status);
@@ -61,6 +63,7 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
         {
             (claim, var refusal) = await EnterAsync(call, name, lease, value);
             refusal ??= await WaitAsync(call, claim!, own) ?? CheckToken(call, claim!);
+            call.Aborted.ThrowIfCancellationRequested();
             holds = refusal is null;
             return (holds ? claim : null, refusal);
         }
@@ -73,11 +76,15 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
         }
     }
 
-    /// <summary>Does a transaction, whichever node leads.</summary>
+    /// <summary>
+    /// Does a transaction, whichever node leads. It goes on when the client leaves: a claim that was written unnoticed
+    /// would stay for as long as its lease.
+    /// </summary>
     public async ValueTask<(TxnResponse? Answer, EtcdStatus? Refusal)> TransactAsync(EtcdCall call, TxnRequest request)
     {
         var reply = await call.StepAsync(
-            step => transactions.TransactAsync(step.Asking(TransactionService.Method, request), request));
+            step => transactions.TransactAsync(step.Asking(TransactionService.Method, request), request),
+            outlivesClient: true);
         return reply.Message is TxnResponse answer ? (answer, null) : (null, reply.Status);
     }
 

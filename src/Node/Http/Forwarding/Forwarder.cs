@@ -88,6 +88,12 @@ internal sealed class Forwarder : IDisposable
                 return Forwarded.NothingDone;
             }
 
+            if (Write.IsInDoubt(call) && !answer.IsSuccessStatusCode && !answer.Headers.Contains(HeaderNames.Replayed))
+            {
+                answer.Dispose();
+                return Forwarded.Unknown;
+            }
+
             if (answer.Content.Headers.ContentLength is { } length && length <= HeldWhole)
             {
                 whole = await answer.Content.ReadAsByteArrayAsync(limit);
@@ -103,8 +109,9 @@ internal sealed class Forwarder : IDisposable
         {
             if (call.AwaitsOwnWrite && answer.IsSuccessStatusCode)
             {
-                // The write is done either way, so its answer stands if this takes too long.
-                _ = await call.Node.Gate.ConfirmAsync(deadline.Token);
+                // The write is done either way, so its answer stands if this takes too long. The next leader will do.
+                using var rest = Deadline.Start(deadline.Left, call.Node.Time);
+                _ = await call.Node.Gate.ConfirmAsync(rest.Token);
             }
 
             CopyAnswer(call, answer);

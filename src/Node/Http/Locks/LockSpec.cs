@@ -124,7 +124,7 @@ internal static class LockSpec
         Parameters =
         [
             _name,
-            InQuery("owner", Text, "The owner that must hold it."),
+            InQuery("owner", Text, "The owner that must hold it, or that leaves its queue."),
             InQuery("fence", Long, "The fence it must be held with, as a number."),
             InQuery("force", Bool, "Releases it, whichever owner holds it."),
             InQuery("guard", Exactly("drop"), "drop: everybody may write the guarded rows afterwards."),

@@ -100,6 +100,21 @@ public sealed class ForwardingQueueTests : IDisposable
         await WrittenAsync(next, 5);
     }
 
+    [Fact]
+    public async Task Frame_to_a_replaced_leader_is_unknown_and_no_other_follows()
+    {
+        using var replaced = new CancellationTokenSource();
+        var queue = new ForwardingQueue(_leader, 1000) { WhenReplaced = () => replaced.Token };
+        var sent = Propose(queue, 1);
+        var waiting = Propose(queue, 2);
+
+        await replaced.CancelAsync();
+
+        Assert.IsType<Proposal.Unknown>(await OnlyAsync(sent));
+        Assert.Null(await waiting);
+        Assert.Single(_frames);
+    }
+
     private static ProposalBatch ParcelOf(params byte[] transactions) =>
         new([.. transactions.Select(one => (ReadOnlyMemory<byte>)new[] { one })], TimeSpan.FromSeconds(1));
 

@@ -1,0 +1,177 @@
+using System.Diagnostics;
+using System.Globalization;
+using System.Net;
+using System.Text;
+
+namespace RaftCluster.Client;
+
+/// <summary>HTTP/1.1 over a <see cref="BlockingSocket"/>: one request at a time, and its whole response.</summary>
+/// <param name="socket">The connection.</param>
+/// <param name="stream">The same, or TLS over it.</param>
+internal sealed class BlockingConnection(BlockingSocket socket, Stream stream) : IDisposable
+{
+    private const int LongestHead = 64 << 10;
+
+    private readonly long _openedAt = Stopwatch.GetTimestamp();
+    private readonly BufferedStream _input = new(stream, 16 << 10);
+    private bool _isSpent;
+
+    /// <summary>Whether another request may follow.</summary>
+    internal bool IsReusable =>
+        !_isSpent && Stopwatch.GetElapsedTime(_openedAt) < Transport.ConnectionLifetime && !socket.IsStale;
+
+    /// <exception cref="IOException">The connection broke, or the other side speaks no HTTP.</exception>
+    internal HttpResponseMessage Exchange(HttpRequestMessage request, AttemptTimer timer)
+    {
+        socket.Timer = timer;
+        stream.Write(HeadOf(request));
+        var response = request.Headers.ExpectContinue == true ? ReadResponse() : null;
+        if (response is { StatusCode: not HttpStatusCode.Continue })
+        {
+            // The node has rejected a body that it may still expect.
+            _isSpent = true;
+            return response;
+        }
+
+        request.Content?.CopyTo(stream, context: null, timer.Token);
+        do
+        {
+            response?.Dispose();
+            response = ReadResponse();
+        }
+        while (response.StatusCode < HttpStatusCode.OK);
+
+        socket.Timer = null;
+        return response;
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _input.Dispose();
+
+    private static byte[] HeadOf(HttpRequestMessage request)
+    {
+        var address = request.RequestUri!;
+        var host = address.HostNameType is UriHostNameType.IPv6 ? address.Host : address.IdnHost;
+        var port = address.IsDefaultPort ? "" : $":{address.Port}";
+        var head = new StringBuilder($"{request.Method.Method} {address.PathAndQuery} HTTP/1.1\r\n")
+            .Append("Host: ").Append(host).Append(port).Append("\r\n");
+        Append(request.Headers.NonValidated);
+        if (request.Content is { Headers.ContentLength: not null } content)
+        {
+            Append(content.Headers.NonValidated);
+        }
+
+        return Encoding.Latin1.GetBytes(head.Append("\r\n").ToString());
+
+        void Append(System.Net.Http.Headers.HttpHeadersNonValidated headers)
+        {
+            foreach (var (name, values) in headers)
+            {
+                _ = head.Append(name).Append(": ").Append(values.ToString()).Append("\r\n");
+            }
+        }
+    }
+
+    private HttpResponseMessage ReadResponse()
+    {
+        var status = ReadLine().Split(' ', 3);
+        if (status is not ["HTTP/1.1" or "HTTP/1.0", { Length: 3 } digits, ..])
+        {
+            throw new IOException("The response is no HTTP.");
+        }
+
+        var code = (HttpStatusCode)Number(digits, NumberStyles.None);
+        var headers = ReadHeaders();
+        _isSpent |= status[0] == "HTTP/1.0" || Has(headers, "Connection", "close");
+        var hasBody = code is >= HttpStatusCode.OK and not (HttpStatusCode.NoContent or HttpStatusCode.NotModified);
+        var response = new HttpResponseMessage(code) { Content = new ByteArrayContent(hasBody ? ReadBody(headers) : []) };
+        foreach (var (name, value) in headers)
+        {
+            response.PutReceived(name, value);
+        }
+
+        return response;
+    }
+
+    private List<(string Name, string Value)> ReadHeaders()
+    {
+        var headers = new List<(string, string)>();
+        var length = 0;
+        while (ReadLine() is { Length: > 0 } line)
+        {
+            length += line.Length;
+            if (line.Split(':', 2) is not [var name, var value] || length > LongestHead)
+            {
+                throw new IOException("The response's headers are malformed.");
+            }
+
+            headers.Add((name, value.Trim()));
+        }
+
+        return headers;
+    }
+
+    private byte[] ReadBody(List<(string Name, string Value)> headers)
+    {
+        using var body = new MemoryStream();
+        if (Has(headers, "Transfer-Encoding", "chunked"))
+        {
+            while (Number(ReadLine().Split(';')[0].Trim(), NumberStyles.AllowHexSpecifier) is > 0 and var length)
+            {
+                Copy(length, body);
+                _ = ReadLine();
+            }
+
+            _ = ReadHeaders();
+        }
+        else if (ValueOf(headers, "Content-Length") is { } stated)
+        {
+            Copy(Number(stated, NumberStyles.None), body);
+        }
+        else
+        {
+            _isSpent = true;
+            _input.CopyTo(body);
+        }
+
+        return body.ToArray();
+    }
+
+    private void Copy(int length, MemoryStream to)
+    {
+        Span<byte> part = stackalloc byte[4 << 10];
+        for (var left = length; left > 0; left -= part.Length)
+        {
+            part = part[..Math.Min(left, part.Length)];
+            _input.ReadExactly(part);
+            to.Write(part);
+        }
+    }
+
+    private string ReadLine()
+    {
+        var line = new StringBuilder();
+        while (_input.ReadByte() is var next and not '\n')
+        {
+            if (next < 0 || line.Length > LongestHead)
+            {
+                throw new IOException("The response ended prematurely.");
+            }
+
+            _ = line.Append((char)next);
+        }
+
+        return line.ToString().TrimEnd('\r');
+    }
+
+    private static int Number(string text, NumberStyles style) =>
+        int.TryParse(text, style, CultureInfo.InvariantCulture, out var number) && number >= 0
+            ? number
+            : throw new IOException("The response has a malformed number.");
+
+    private static string? ValueOf(List<(string Name, string Value)> headers, string name) =>
+        headers.Find(header => header.Name.Equals(name, StringComparison.OrdinalIgnoreCase)).Value;
+
+    private static bool Has(List<(string Name, string Value)> headers, string name, string word) =>
+        ValueOf(headers, name)?.Contains(word, StringComparison.OrdinalIgnoreCase) == true;
+}

@@ -1,0 +1,105 @@
+using System.Collections.Concurrent;
+using System.Net.Security;
+using System.Security.Authentication;
+
+namespace RaftCluster.Client;
+
+/// <summary>
+/// Carries requests on the caller's thread, and returns tasks that are complete. <see cref="SocketsHttpHandler"/> can't:
+/// even its synchronous calls need the thread pool to connect, and to time out.
+/// </summary>
+internal sealed class BlockingHandler(SslClientAuthenticationOptions tls, TimeSpan connectTimeout) : HttpMessageHandler
+{
+    /// <summary>The attempt that a request belongs to.</summary>
+    internal static readonly HttpRequestOptionsKey<AttemptTimer> Timer = new(nameof(AttemptTimer));
+
+    private const int MaximumIdlePerNode = 32;
+
+    private readonly ConcurrentDictionary<string, ConcurrentQueue<BlockingConnection>> _idle = new();
+    private volatile bool _isDisposed;
+
+    protected override Task<HttpResponseMessage> SendAsync(
+        HttpRequestMessage request, CancellationToken cancellationToken)
+    {
+        // Where the token's provider had to wait, this is a thread of the pool. It blocks all the same.
+        _ = request.Options.TryGetValue(Timer, out var timer);
+        var address = request.RequestUri!;
+        var idle = _idle.GetOrAdd($"{address.Scheme}://{address.Authority}", static _ => new());
+        var connection = Reuse(idle) ?? Open(address, timer!);
+        try
+        {
+            var response = connection.Exchange(request, timer!);
+            if (idle.Count < MaximumIdlePerNode && !_isDisposed && connection.IsReusable)
+            {
+                idle.Enqueue(connection);
+                connection = null;
+            }
+
+            return Task.FromResult(response);
+        }
+        finally
+        {
+            connection?.Dispose();
+        }
+    }
+
+    protected override void Dispose(bool disposing)
+    {
+        _isDisposed = true;
+        foreach (var idle in _idle.Values)
+        {
+            while (idle.TryDequeue(out var connection))
+            {
+                connection.Dispose();
+            }
+        }
+
+        base.Dispose(disposing);
+    }
+
+    private static BlockingConnection? Reuse(ConcurrentQueue<BlockingConnection> idle)
+    {
+        while (idle.TryDequeue(out var connection))
+        {
+            if (connection.IsReusable)
+            {
+                return connection;
+            }
+
+            connection.Dispose();
+        }
+
+        return null;
+    }
+
+    private BlockingConnection Open(Uri address, AttemptTimer timer)
+    {
+        var socket = BlockingSocket.Connect(address, connectTimeout, timer);
+        if (address.Scheme == Uri.UriSchemeHttp)
+        {
+            return new BlockingConnection(socket, socket);
+        }
+
+        var secured = new SslStream(socket);
+        try
+        {
+            secured.AuthenticateAsClient(new SslClientAuthenticationOptions
+            {
+                TargetHost = address.IdnHost,
+                RemoteCertificateValidationCallback = tls.RemoteCertificateValidationCallback,
+                LocalCertificateSelectionCallback = tls.LocalCertificateSelectionCallback,
+            });
+            var connection = new BlockingConnection(socket, secured);
+            secured = null;
+            return connection;
+        }
+        catch (Exception failed) when (failed is AuthenticationException or IOException)
+        {
+            throw new HttpRequestException(HttpRequestError.SecureConnectionError, failed.Message, failed);
+        }
+        finally
+        {
+            secured?.Dispose();
+        }
+    }
+}

@@ -1,0 +1,128 @@
+namespace RaftCluster.Client;
+
+/// <summary>
+/// The system's clock, with timers that fire on threads of the client's own. Calls block there, so an application that
+/// starves its thread pool keeps its leases. A timer fires once; threads come as they are needed, and go when idle.
+/// </summary>
+internal sealed class RenewalThreads : TimeProvider
+{
+    /// <summary>Each renewal that waits for a node takes a thread.</summary>
+    private const int MaximumThreads = 64;
+
+    private static readonly TimeSpan _idleTimeout = TimeSpan.FromSeconds(10);
+
+    private readonly object _gate = new();
+    private readonly SortedSet<Timer> _due = new(Comparer<Timer>.Create(
+        static (one, other) => (one.DueAt, one.Number).CompareTo((other.DueAt, other.Number))));
+
+    private long _timers;
+    private int _threads;
+    private int _free;
+
+    /// <inheritdoc/>
+    public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
+    {
+        var timer = new Timer(this, Interlocked.Increment(ref _timers), () => callback(state));
+        _ = timer.Change(dueTime, period);
+        return timer;
+    }
+
+    private bool Schedule(Timer timer, TimeSpan dueTime, bool disposes)
+    {
+        lock (_gate)
+        {
+            _ = _due.Remove(timer);
+            timer.IsDisposed |= disposes;
+            if (timer.IsDisposed || dueTime == Timeout.InfiniteTimeSpan)
+            {
+                return !timer.IsDisposed;
+            }
+
+            timer.DueAt = GetTimestamp() + (long)(dueTime.TotalSeconds * TimestampFrequency);
+            _ = _due.Add(timer);
+            if (_due.Min == timer)
+            {
+                Monitor.Pulse(_gate);
+            }
+
+            KeepOneFree();
+            return true;
+        }
+    }
+
+    private void KeepOneFree()
+    {
+        if (_free == 0 && _due.Count > 0 && _threads < MaximumThreads)
+        {
+            new Thread(Work) { IsBackground = true, Name = "RaftCluster renewal" }.UnsafeStart();
+            _threads++;
+            _free++;
+        }
+    }
+
+    private void Work()
+    {
+        BlockingCalls.IsOn = true;
+        while (Next() is { } timer)
+        {
+            timer.Fire();
+            lock (_gate)
+            {
+                _free++;
+            }
+        }
+    }
+
+    /// <returns>The next timer, once it is due; null when this thread is to end.</returns>
+    private Timer? Next()
+    {
+        var idleSince = GetTimestamp();
+        lock (_gate)
+        {
+            while (true)
+            {
+                var first = _due.Min;
+                var wait = first is null ? _idleTimeout : GetElapsedTime(GetTimestamp(), first.DueAt);
+                if (wait <= TimeSpan.Zero)
+                {
+                    _ = _due.Remove(first!);
+                    _free--;
+                    KeepOneFree();
+                    Monitor.Pulse(_gate);
+                    return first;
+                }
+
+                if (GetElapsedTime(idleSince) >= _idleTimeout && (first is null || _free > 1))
+                {
+                    _free--;
+                    _threads--;
+                    Monitor.Pulse(_gate);
+                    return null;
+                }
+
+                _ = Monitor.Wait(_gate, (int)Math.Min(wait.TotalMilliseconds + 1, _idleTimeout.TotalMilliseconds));
+            }
+        }
+    }
+
+    private sealed class Timer(RenewalThreads threads, long number, Action fire) : ITimer
+    {
+        internal long Number => number;
+
+        internal Action Fire => fire;
+
+        internal long DueAt { get; set; }
+
+        internal bool IsDisposed { get; set; }
+
+        public bool Change(TimeSpan dueTime, TimeSpan period) => threads.Schedule(this, dueTime, disposes: false);
+
+        public void Dispose() => _ = threads.Schedule(this, Timeout.InfiniteTimeSpan, disposes: true);
+
+        public ValueTask DisposeAsync()
+        {
+            Dispose();
+            return ValueTask.CompletedTask;
+        }
+    }
+}

@@ -1,0 +1,141 @@
+using System.Net;
+using System.Net.Security;
+using System.Net.Sockets;
+using System.Security.Cryptography.X509Certificates;
+
+namespace RaftCluster.Client;
+
+/// <summary>A client's connections: those of asynchronous calls, and those of <see cref="BlockingCalls"/>.</summary>
+internal sealed class Transport : IDisposable
+{
+    /// <summary>Addresses are few and fixed; a node that comes back elsewhere is found within this time.</summary>
+    internal static readonly TimeSpan ConnectionLifetime = TimeSpan.FromMinutes(5);
+
+    /// <summary>Linux's <c>TCP_NOTSENT_LOWAT</c>.</summary>
+    private const int UnsentLimitOption = 25;
+
+    private const int UnsentLimit = 64 << 10;
+
+    private readonly HttpMessageInvoker? _blocking;
+
+    /// <exception cref="IOException">A file that the options name can't be read.</exception>
+    internal Transport(RaftClusterOptions options)
+    {
+        var handler = options.Handler;
+        BlockingHandler? blocking = null;
+        if (handler is null)
+        {
+            var sockets = Sockets(options);
+            handler = sockets;
+            blocking = options.Http2 ? null : new BlockingHandler(sockets.SslOptions, options.ConnectTimeout);
+        }
+
+        var token = FreshToken.Of(options);
+        Http = new HttpMessageInvoker(WithToken(handler), disposeHandler: options.Handler is null);
+        _blocking = blocking is null ? null : new HttpMessageInvoker(WithToken(blocking));
+
+        HttpMessageHandler WithToken(HttpMessageHandler inner) => token is null ? inner : new FreshToken(inner, token);
+    }
+
+    internal HttpMessageInvoker Http { get; }
+
+    /// <summary>Sends a request whose whole response is then read. Inside a blocking call it blocks.</summary>
+    internal Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, Uri endpoint, AttemptTimer timer)
+    {
+        if (!BlockingCalls.IsOn || _blocking is null || OutsideProxy.Way(endpoint).Length > 0)
+        {
+            return Http.SendAsync(request, timer.Token);
+        }
+
+        request.Options.Set(BlockingHandler.Timer, timer);
+        return _blocking.SendAsync(request, timer.Token);
+    }
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        Http.Dispose();
+        _blocking?.Dispose();
+    }
+
+    /// <summary>Makes a connected socket show what the link does.</summary>
+    internal static void Configure(Socket socket)
+    {
+        try
+        {
+            // A firewall may forget the connection of a long wait while the node answers probes on another one.
+            socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, true);
+            socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime, 10);
+            socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveInterval, 2);
+            if (OperatingSystem.IsLinux() || OperatingSystem.IsAndroid())
+            {
+                // Otherwise the kernel takes megabytes at once, and a slow upload looks like silence.
+                socket.SetRawSocketOption((int)ProtocolType.Tcp, UnsentLimitOption, BitConverter.GetBytes(UnsentLimit));
+            }
+        }
+        catch (Exception unknown) when (unknown is SocketException or PlatformNotSupportedException)
+        {
+            // The connection works without them.
+        }
+    }
+
+    private static async ValueTask<Stream> ConnectAsync(
+        SocketsHttpConnectionContext context, CancellationToken cancellation)
+    {
+        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        try
+        {
+            await socket.ConnectAsync(context.DnsEndPoint, cancellation).ConfigureAwait(false);
+            Configure(socket);
+            return new NetworkStream(socket, ownsSocket: true);
+        }
+        catch
+        {
+            socket.Dispose();
+            throw;
+        }
+    }
+
+    /// <exception cref="IOException">The file of the CAs can't be read, or holds none.</exception>
+    private static Func<X509Certificate2Collection>? Authorities(RaftClusterOptions options)
+    {
+        if (options.AuthoritiesFile is not { } path)
+        {
+            return options.Authorities is { } fixedOnes ? () => fixedOnes : null;
+        }
+
+        var file = new AuthoritiesFile(path);
+        _ = file.Newest();
+        return file.Newest;
+    }
+
+    /// <exception cref="IOException">The files of the client's certificate can't be read, or hold none.</exception>
+    private static Func<X509Certificate2>? Certificate(RaftClusterOptions options)
+    {
+        if (options.CertificateFile is not { } path)
+        {
+            return null;
+        }
+
+        var files = new ClientCertificate(path, options.KeyFile ?? path);
+        _ = files.Newest();
+        return files.Newest;
+    }
+
+    private static SocketsHttpHandler Sockets(RaftClusterOptions options) => new()
+    {
+        SslOptions = new SslClientAuthenticationOptions
+        {
+            RemoteCertificateValidationCallback = new ServerTrust(Authorities(options)).Check,
+            LocalCertificateSelectionCallback = Certificate(options) is { } newest ? (_, _, _, _, _) => newest() : null,
+        },
+        Proxy = new OutsideProxy(),
+        AllowAutoRedirect = false,
+        UseCookies = false,
+        AutomaticDecompression = DecompressionMethods.None,
+        ConnectTimeout = options.ConnectTimeout,
+        EnableMultipleHttp2Connections = true,
+        ConnectCallback = ConnectAsync,
+        PooledConnectionLifetime = ConnectionLifetime,
+    };
+}

@@ -1,0 +1,95 @@
+using Microsoft.Extensions.DependencyInjection;
+using RaftCluster.Client;
+using RaftCluster.Tests.Integrations;
+
+namespace RaftCluster.Tests.Client;
+
+/// <summary>Blocking calls and renewals depend neither on the application's thread pool nor on its clock.</summary>
+public sealed class BlockingCallTests : NodeTests
+{
+    [Theory]
+    [InlineData(0)]
+    [InlineData(5_000)]
+    [InlineData(900_000)]
+    public void Value_is_written_and_read_on_the_callers_thread(int length)
+    {
+        var value = new byte[length];
+        new Random(1).NextBytes(value);
+
+        Assert.IsType<PutResult.Written>(OnThisThread(() => Client.PutAsync("a/../é ?", value, null, Cancellation)));
+
+        Assert.Equal(value, OnThisThread(() => Client.GetAsync("a/../é ?", null, Cancellation)).Row!.Value.ToArray());
+        var rows = OnThisThread(() => Client.ListAsync(new(), null, Cancellation).ToListAsync(Cancellation).AsTask());
+        Assert.Equal(value, Assert.Single(rows).Value.ToArray());
+    }
+
+    [Fact]
+    public void Rejection_and_a_dead_endpoint_need_no_other_thread()
+    {
+        using var closed = new System.Net.Sockets.TcpListener(System.Net.IPAddress.Loopback, 0);
+        closed.Start();
+        var dead = new Uri($"http://{closed.LocalEndpoint}");
+        closed.Stop();
+        using var client = new RaftClusterClient(ClientOptions with { Endpoints = [dead, Url] });
+
+        var tooLarge = Assert.Throws<RaftClusterException>(
+            () => OnThisThread(() => client.PutAsync("a", new byte[3 << 20], null, Cancellation)));
+
+        Assert.Equal("too-large", tooLarge.Code);
+        Assert.Null(OnThisThread(() => client.GetAsync("a", null, Cancellation)).Row);
+    }
+
+    [Fact]
+    public async Task Lease_is_renewed_on_a_thread_that_is_not_the_pools()
+    {
+        var renewed = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
+        var lease = await Client.Leases.GrantAsync(Hour, cancellation: Cancellation);
+        using var client = new RaftClusterClient(ClientOptions with
+        {
+            TokenProvider = _ =>
+            {
+                renewed.TrySetResult(BlockingCalls.IsOn && !Thread.CurrentThread.IsThreadPoolThread);
+                return default;
+            },
+        });
+
+        // Its first renewal is due in a second.
+        var granted = TimeProvider.System.GetTimestamp() - (1199 * TimeProvider.System.TimestampFrequency);
+        using var keeper = new LeaseKeeper(client.Leases, lease.Id, Hour, granted, session: null);
+
+        Assert.True(await renewed.Task.WaitAsync(Cancellation));
+    }
+
+    [Fact]
+    public void Client_takes_the_clock_of_its_settings_and_not_the_applications()
+    {
+        var own = new VirtualTime();
+        var services = new ServiceCollection().AddSingleton<TimeProvider>(new VirtualTime());
+        services.AddRaftCluster(settings => settings.Endpoints.Add(Url.ToString()));
+        services.AddRaftCluster("own", settings => settings.Endpoints.Add(Url.ToString()))
+            .Configure(settings => settings.Time = own);
+        using var provider = services.BuildServiceProvider();
+
+        Assert.Same(TimeProvider.System, provider.GetRequiredService<RaftClusterClient>().Options.Time);
+        Assert.Same(own, provider.GetRequiredKeyedService<RaftClusterClient>("own").Options.Time);
+    }
+
+    [Fact]
+    public async Task Handles_are_disposed_of_quietly_after_their_client()
+    {
+        var client = new RaftClusterClient(ClientOptions);
+        var held = await client.Locks.AcquireAsync("a", new() { TimeToLive = Hour }, Cancellation);
+        var lease = await client.Leases.HoldAsync(Hour, cancellation: Cancellation);
+        client.Dispose();
+
+        Assert.Null(await Record.ExceptionAsync(async () => await held.DisposeAsync()));
+        Assert.Null(await Record.ExceptionAsync(async () => await lease.DisposeAsync()));
+    }
+
+    private static T OnThisThread<T>(Func<Task<T>> call) => BlockingCalls.Run(() =>
+    {
+        var task = call();
+        Assert.True(task.IsCompleted);
+        return task;
+    });
+}

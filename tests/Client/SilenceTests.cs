@@ -1,0 +1,153 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Threading.Channels;
+using RaftCluster.Client;
+using RaftCluster.Tests.Integrations;
+
+namespace RaftCluster.Tests.Client;
+
+/// <summary>
+/// Timeouts measure silence. The first endpoint takes connections and says nothing, as a frozen node does, and the
+/// client's patience is so long that only leaving that node ends a call.
+/// </summary>
+public sealed class SilenceTests : NodeTests
+{
+    [Theory]
+    [InlineData("read")]
+    [InlineData("write")]
+    [InlineData("long write")]
+    [InlineData("blocking write")]
+    [InlineData("lock")]
+    [InlineData("lock without wait")]
+    [InlineData("election")]
+    [InlineData("feed")]
+    public async Task Every_kind_of_call_leaves_a_silent_node(string kind)
+    {
+        using var frozen = new TcpListener(IPAddress.Loopback, 0);
+        frozen.Start();
+        using var client = new RaftClusterClient(ClientOptions with
+        {
+            Endpoints = [new Uri($"http://{frozen.LocalEndpoint}"), Url],
+            Patience = Hour,
+            FollowLeader = false,
+        });
+        await PutAsync("a", "1");
+
+        var isDone = kind switch
+        {
+            "read" => (await client.GetAsync("a", cancellation: Cancellation)).Row is not null,
+            "write" => await client.PutAsync("b", new byte[1], null, Cancellation) is PutResult.Written,
+            "long write" => await client.PutAsync("b", new byte[200_000], null, Cancellation) is PutResult.Written,
+            "blocking write" => await Task.Run(
+                () => BlockingCalls.Run(() => client.PutAsync("b", new byte[1], null, Cancellation)),
+                Cancellation) is PutResult.Written,
+            "lock" => await ReleasedAsync(await client.Locks.AcquireAsync("l", Long, Cancellation)),
+            "lock without wait" => await client.Locks.TryAcquireAsync("l", Long, Cancellation) is LockResult.Acquired got
+                && await ReleasedAsync(got.Handle),
+            "election" => await ElectedAsync(client),
+            _ => (await client.Follow(new() { From = 1 }).FirstAsync(Cancellation)).Changes[0].Key == "a",
+        };
+
+        Assert.True(isDone);
+    }
+
+    [Fact]
+    public async Task Node_is_not_silent_while_no_other_node_answers()
+    {
+        var time = new VirtualTime(jumps: false);
+        var probed = Channel.CreateUnbounded<string>();
+        var link = new TaskCompletionSource();
+        using var http = new HttpMessageInvoker(new Interceptor(async request =>
+        {
+            probed.Writer.TryWrite(request.RequestUri!.Host);
+            await link.Task.WaitAsync(Cancellation);
+        }));
+        var monitor = new NodeMonitor(new() { Endpoints = [Script.N1, Script.N2], Time = time }, http);
+
+        for (var step = 0; step < 40; step++)
+        {
+            Assert.False(monitor.Check(Script.N1));
+            time.Advance(AttemptTimer.Period);
+        }
+
+        string[] hosts = [await probed.Reader.ReadAsync(Cancellation), await probed.Reader.ReadAsync(Cancellation)];
+        Assert.Equal(["n1", "n2"], hosts.Order(StringComparer.Ordinal));
+        Assert.False(monitor.Check(Script.N1));
+        link.SetCanceled(Cancellation);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Slow_download_outlasts_only_the_default_patience(bool isStated)
+    {
+        var time = new VirtualTime();
+        using var script = new Script().Then(_ =>
+        {
+            var response = Script.Response(200, "", "text/plain", [("ETag", "\"1\""), ("Raft-Version", "1")]);
+            response.Content = new StreamContent(new SlowLink(time, new byte[100]));
+            return Task.FromResult(response);
+        });
+        var options = new RaftClusterOptions { Endpoints = [Script.N1, Script.N2], Handler = script, Time = time };
+        using var client = new RaftClusterClient(isStated ? options with { Patience = options.Patience } : options);
+
+        var reading = client.GetAsync("a", cancellation: Cancellation);
+
+        if (isStated)
+        {
+            await Assert.ThrowsAsync<ClusterUnavailableException>(() => reading);
+            Assert.Equal(options.Patience, time.Now);
+        }
+        else
+        {
+            Assert.Equal(100, (await reading).Row!.Value.Length);
+        }
+    }
+
+    [Fact]
+    public async Task Slow_upload_goes_on_while_its_bytes_flow()
+    {
+        var time = new VirtualTime();
+        using var script = new Script().Then(async request =>
+        {
+            await using var link = new SlowLink(time, []);
+            await request.Content!.CopyToAsync(link, Cancellation);
+            return Script.Response(201, """{"revision":1,"version":1}""", "application/json", [("ETag", "\"1\"")]);
+        });
+        using var client = script.Client(time);
+
+        await client.PutAsync("a", new byte[1 << 20], cancellation: Cancellation);
+
+        Assert.Single(script.Requests);
+        Assert.True(time.Now > TimeSpan.FromMinutes(1));
+    }
+
+    private static LockOptions Long => new() { TimeToLive = Hour };
+
+    private static Task<bool> ReleasedAsync(LockHandle held) => held.ReleaseAsync(Cancellation);
+
+    private static async Task<bool> ElectedAsync(RaftClusterClient client)
+    {
+        await using var lead = await client.Elections.CampaignAsync("e", "me", Long, Cancellation);
+        return (await client.Elections.GetLeaderAsync("e", cancellation: Cancellation))?.Value == "me";
+    }
+
+    /// <summary>Each read gives one byte and takes a second, as each write does.</summary>
+    private sealed class SlowLink(VirtualTime time, byte[] bytes) : MemoryStream(bytes)
+    {
+        public override bool CanSeek => false;
+
+        public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
+        {
+            time.Advance(TimeSpan.FromSeconds(1));
+            return base.ReadAsync(buffer[..1], cancellationToken);
+        }
+
+        public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
+        {
+            time.Advance(TimeSpan.FromSeconds(1));
+            cancellationToken.ThrowIfCancellationRequested();
+            return ValueTask.CompletedTask;
+        }
+    }
+}
