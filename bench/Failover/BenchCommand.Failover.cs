@@ -11,13 +11,15 @@ internal static partial class BenchCommand
     private static Command Gaps()
     {
         var against = Against();
-        var losses = List("--loss", "kill, stop, transfer, freeze.", "kill,stop,transfer", name => name switch
+        const string known = "kill, stop, transfer, freeze, freeze-follower";
+        var losses = List("--loss", $"{known}.", "kill,stop,transfer", name => name switch
         {
             "kill" => Loss.Kill,
             "stop" => Loss.Stop,
             "transfer" => Loss.Transfer,
             "freeze" => Loss.Freeze,
-            _ => throw new FormatException($"a leader can't be lost by '{name}': kill, stop, transfer, freeze"),
+            "freeze-follower" => Loss.FreezeFollower,
+            _ => throw new FormatException($"a leader can't be lost by '{name}': {known}"),
         });
         var repeat = Number("--repeat", "How often each.", 20, 1, 1_000);
         var every = Number("--every", "Milliseconds between two writes.", 2, 1, 1_000);

@@ -19,6 +19,9 @@ internal enum Loss
 
     /// <summary>It stands still, with SIGSTOP: to the others as if its machine or its cable were gone.</summary>
     Freeze,
+
+    /// <summary>It stays, and a follower that is not asked stands still.</summary>
+    FreezeFollower,
 }
 
 /// <summary>For how long no write is acknowledged when the leader goes: one client, through a node that stays.</summary>
@@ -99,7 +102,8 @@ internal sealed class GapRun(IReadOnlyList<IFailoverServers> products, IReadOnly
         Loss.Kill => "is killed",
         Loss.Stop => "is asked to stop",
         Loss.Transfer => "hands over",
-        _ => "freezes",
+        Loss.Freeze => "freezes",
+        _ => "stays, and a follower freezes",
     };
 
     private async Task<WriteGap> LoseAsync(IFailoverServers servers, Loss loss, int round, CancellationToken stop)
@@ -151,6 +155,9 @@ internal sealed class GapRun(IReadOnlyList<IFailoverServers> products, IReadOnly
                     }
 
                     break;
+                case Loss.FreezeFollower:
+                    servers.Process(heir).Send(SigStop);
+                    break;
                 default:
                     servers.Process(leader).Send(loss == Loss.Kill ? SigKill : loss == Loss.Stop ? SigTerm : SigStop);
                     break;
@@ -167,9 +174,9 @@ internal sealed class GapRun(IReadOnlyList<IFailoverServers> products, IReadOnly
             await servers.Process(leader).DisposeAsync();
             servers.Start(leader);
         }
-        else if (loss == Loss.Freeze)
+        else if (loss is Loss.Freeze or Loss.FreezeFollower)
         {
-            servers.Process(leader).Send(SigContinue);
+            servers.Process(loss == Loss.Freeze ? leader : heir).Send(SigContinue);
         }
 
         await servers.ReadyAsync(stop);
