@@ -1,4 +1,5 @@
 using System.Collections;
+using System.Globalization;
 using System.Text.Json;
 using RaftCluster.Node.Faults;
 using RaftCluster.Shared;
@@ -181,13 +182,17 @@ internal sealed class OptionSources
             return;
         }
 
+        var takesList = option.Value is "LIST" or "NAMES" or "ORIGINS" or "HOSTS";
         var text = property.Value.ValueKind switch
         {
             JsonValueKind.String => property.Value.GetString(),
+            JsonValueKind.Number when WholeNumber.Of(property.Value) is { } whole =>
+                whole.ToString(CultureInfo.InvariantCulture),
             JsonValueKind.Number or JsonValueKind.True or JsonValueKind.False => property.Value.GetRawText(),
             JsonValueKind.Object when option.Name == "members" => string.Join(
                 ',', property.Value.EnumerateObject().Select(member => $"{member.Name}={member.Value}")),
-            JsonValueKind.Array when option.Name == "members" && property.Value.EnumerateArray().All(member => member.ValueKind == JsonValueKind.String) =>
+            JsonValueKind.Array when takesList
+                && property.Value.EnumerateArray().All(member => member.ValueKind == JsonValueKind.String) =>
                 string.Join(',', property.Value.EnumerateArray().Select(member => member.GetString())),
             _ => null,
         };

@@ -212,7 +212,7 @@ internal static class DefinitionReader
 
     private static Fault? ReadMost(JsonElement json, out long? most)
     {
-        most = json.ValueKind == JsonValueKind.Number && json.TryGetInt64(out var number) ? number : null;
+        most = WholeNumber.Of(json);
         return json.ValueKind == JsonValueKind.Null || most >= 0 ? null : new Fault("", "is a whole number from 0, or null for no limit");
     }
 

@@ -326,6 +326,20 @@ public sealed class OptionReaderTests
     }
 
     [Fact]
+    public void File_may_have_arrays_for_lists_and_floats_for_whole_numbers()
+    {
+        using var file = new TestFile(
+            """{"webhook-allow":["a","b"],"allow-origin":["https://a","https://b"],"keep-revisions":1000.0}""");
+
+        var stated = Sound(["--config", file.Path, "--node", "n1", "--data", "d"]).StatedValues
+            .ToDictionary(option => option.Name, option => option.Value);
+
+        Assert.Equal(
+            ("a,b", "https://a,https://b", "1000"),
+            (stated["webhook-allow"], stated["allow-origin"], stated["keep-revisions"]));
+    }
+
+    [Fact]
     public void A_wrong_name_or_kind_in_the_file_is_told()
     {
         using var file = new TestFile("""{ "nod": "n1", "wait": ["5s"], "config": "x" }""");

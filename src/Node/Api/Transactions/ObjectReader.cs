@@ -111,7 +111,7 @@ internal sealed class ObjectReader
             return null;
         }
 
-        if (value.ValueKind == JsonValueKind.Number && value.TryGetInt64(out var number) && number >= least && number <= most)
+        if (WholeNumber.Of(value) is { } number && number >= least && number <= most)
         {
             return number;
         }

@@ -99,7 +99,8 @@ internal static class CompactHistory
                     $"'{member.Name}' means nothing here; only '{Member}', '{Age}', '{Raise}' and '{Force}' do");
             }
 
-            if (member.Value.ValueKind != JsonValueKind.Number || !member.Value.TryGetInt64(out revision) || revision < 1)
+            revision = WholeNumber.Of(member.Value) ?? 0;
+            if (revision < 1)
             {
                 return Problem.Malformed(Member, "revision is a whole number from 1");
             }

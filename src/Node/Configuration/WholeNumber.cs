@@ -1,0 +1,27 @@
+using System.Globalization;
+using System.Text.Json;
+
+namespace RaftCluster.Node.Configuration;
+
+/// <summary>Reads whole numbers in JSON, also as programs write them that have only floats: <c>1000.0</c>.</summary>
+internal static class WholeNumber
+{
+    /// <summary>The number; null for anything else, and for one beyond a <see cref="long"/>.</summary>
+    public static long? Of(JsonElement json)
+    {
+        if (json.ValueKind != JsonValueKind.Number)
+        {
+            return null;
+        }
+
+        if (json.TryGetInt64(out var number))
+        {
+            return number;
+        }
+
+        return json.GetRawText().Split('.') is [var whole, var fraction] && !fraction.AsSpan().ContainsAnyExcept('0')
+            && long.TryParse(whole, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out number)
+            ? number
+            : null;
+    }
+}
