@@ -91,9 +91,16 @@ internal sealed record Failure(int ExitCode, string Code, string Message, string
     }
 
     /// <summary>Of a write that was sent with a key: how to send it again.</summary>
-    internal Failure Keyed(string? key) => key is null || Outcome is not Outcome.Unknown
+    /// <remarks>A table without a leader keeps no keys, so its failures keep their own hint.</remarks>
+    internal Failure Keyed(string? key) =>
+        key is null || Outcome is not Outcome.Unknown || Code is "copies-timeout" or "absent"
         ? this
-        : this with { Key = key, Hint = $"The same command with --idempotency-key {key} is safe: it happens once." };
+        : this with
+        {
+            Key = key,
+            Hint = $"The same command with --idempotency-key {key} is safe: it happens once. "
+                + "Only in a table without a leader it is a new write, so there read the row first.",
+        };
 
     private string? Key { get; init; }
 

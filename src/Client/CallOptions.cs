@@ -70,5 +70,11 @@ public sealed record WriteOptions
     /// <remarks>In a merged table without a leader a put then changes only what differs from that read.</remarks>
     public string? Resolve { get; init; }
 
+    /// <summary>
+    /// In a table without a leader: how long ago an earlier call began that may have made this very write; null for
+    /// none. If another write may have followed that call, this one does nothing, and its outcome is unknown.
+    /// </summary>
+    public TimeSpan? RepeatsAfter { get; init; }
+
     internal static WriteOptions Default { get; } = new();
 }

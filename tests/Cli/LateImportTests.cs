@@ -60,6 +60,19 @@ public sealed class LateImportTests
         Assert.Equal(exitCode, await prompt.RunAsync("import", "-", "--table", "t", "--timeout", "5m"));
     }
 
+    [Fact]
+    public async Task Row_that_is_written_again_states_the_age_of_its_first_attempt()
+    {
+        await using var node = await StartAsync((504, FewCopies), (201, Written));
+        _ = node.On("GET", "/v1/tables/t", 200, """{"name":"t","leaderless":{}}""");
+        var prompt = new Prompt { Endpoints = node.Url, Input = Input };
+
+        Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("import", "-", "--table", "t", "--timeout", "5m"));
+        Assert.Matches(
+            "^true; age=[0-9]+$",
+            node.Requests.Last(asked => asked.Line == $"PUT {Row}").Headers["Idempotency-Repeat"]);
+    }
+
     private static string AtHome(string retryable) => $$"""
         {"code":"durability-timeout","outcome":"applied","retryable":{{retryable}},
         "detail":"the write is applied at the site eu, and has not come here yet"}

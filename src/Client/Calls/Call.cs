@@ -46,6 +46,12 @@ internal sealed record Call(HttpMethod Method, string Target)
     /// </summary>
     internal bool? IsRepeat { get; init; }
 
+    /// <summary>
+    /// The timestamp at which a write was first tried. A repeat states its age, so that a table without a leader can
+    /// tell whether it would replace a later write.
+    /// </summary>
+    internal long? FirstTriedAt { get; init; }
+
     /// <summary>Whether doing it twice is as good as once even without a key, as keeping a lease alive is.</summary>
     internal bool IsRepeatable { get; init; }
 

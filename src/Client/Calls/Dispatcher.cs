@@ -259,9 +259,9 @@ internal sealed class Dispatcher(
             request.Headers.Put("Idempotency-Key", key);
         }
 
-        if (call.IsRepeat is { } isRepeat)
+        if (Requests.RepeatOf(call, options.Time) is { } repeat)
         {
-            request.Headers.Put("Idempotency-Repeat", isRepeat ? "true" : "false");
+            request.Headers.Put("Idempotency-Repeat", repeat);
         }
 
         if (call.Session is { } token)

@@ -73,12 +73,31 @@ internal sealed class Requests(RaftClusterOptions options, SessionKeeper session
             AdvancesSession = true,
             Patience = write.Patience,
             IdempotencyKey = write.Idempotency.KeyOf(options.Idempotent),
-            // These may add to a sum without a leader. Under a key of the caller's, another call may have done that
-            // already.
-            IsRepeat = !write.Idempotency.MayBeUsed
-                && (method == HttpMethod.Patch || target == "/v1/txn" || write.Resolve is not null) ? false : null,
+            IsRepeat = write.RepeatsAfter is null ? MarkOfFirst(method, target, write) : true,
+            FirstTriedAt = options.Time.GetTimestamp()
+                - (long)(Math.Clamp(write.RepeatsAfter?.TotalSeconds ?? 0, 0, int.MaxValue)
+                    * options.Time.TimestampFrequency),
         };
     }
+
+    /// <summary>The value of <c>Idempotency-Repeat</c>; null for no header.</summary>
+    internal static string? RepeatOf(Call call, TimeProvider time) => call switch
+    {
+        { IsRepeat: null } => null,
+        { IsRepeat: false } => "false",
+        { FirstTriedAt: { } first } =>
+            FormattableString.Invariant($"true; age={(long)Math.Ceiling(time.GetElapsedTime(first).TotalMilliseconds)}"),
+        _ => "true",
+    };
+
+    /// <summary>
+    /// Marks the first attempt of a write that may add to a sum without a leader. Under a key of the caller's, another
+    /// call may have done that already.
+    /// </summary>
+    private static bool? MarkOfFirst(HttpMethod method, string target, WriteOptions write) =>
+        !write.Idempotency.MayBeUsed && (method == HttpMethod.Patch || target == "/v1/txn" || write.Resolve is not null)
+            ? false
+            : null;
 
     /// <summary>
     /// A fence that ties its writes to the history of its grant, since a restore gives numbers out again.

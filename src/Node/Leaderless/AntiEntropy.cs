@@ -66,6 +66,7 @@ internal sealed partial class AntiEntropy(CopyParts parts, ILogger logger)
     public async Task<Compared> CompareAsync(string node, long partition, bool isPaced, CancellationToken stop)
     {
         var (begun, step) = (parts.Time.GetTimestamp(), parts.HoldersOf(partition).Step);
+        var disk = parts.Own.Open().Origin;
         var comparison = new CopyComparison(parts, node, isPaced ? parts.ComparePace : null)
         {
             Step = CopyKey.IsPlaced(partition) ? step : null,
@@ -73,7 +74,7 @@ internal sealed partial class AntiEntropy(CopyParts parts, ILogger logger)
         var result = await comparison.RunAsync(partition, stop).ConfigureAwait(false);
         if (result.IsWhole)
         {
-            _passes[(node, partition)] = new Pass(begun, parts.Time.GetTimestamp(), step, result);
+            _passes[(node, partition)] = new Pass(begun, parts.Time.GetTimestamp(), step, disk, result);
             if (result.Fetched + result.Sent > 0)
             {
                 Log.Repaired(logger, node, result.Rows, result.Fetched, result.Sent);
@@ -129,6 +130,7 @@ internal sealed partial class AntiEntropy(CopyParts parts, ILogger logger)
     private async Task<bool> IsDueAsync(string node, long partition, CancellationToken stop) =>
         !_passes.TryGetValue((node, partition), out var last)
         || last.Step != parts.HoldersOf(partition).Step
+        || last.Disk != parts.Own.Open().Origin
         || last.Begun <= _demanded.GetValueOrDefault(node)
         || parts.Time.GetElapsedTime(last.Ended) >= parts.Options.CompareEvery
         || (last.Result.IsOneWay && parts.Time.GetElapsedTime(last.Ended) >= _again)
@@ -139,9 +141,11 @@ internal sealed partial class AntiEntropy(CopyParts parts, ILogger logger)
 
     private int Count(CopyHolders all, long table, Func<Pass, bool> counts) =>
         all.Others.Count(
-            node => _passes.TryGetValue((node, table), out var pass) && pass.Step == all.Configuration && counts(pass));
+            node => _passes.TryGetValue((node, table), out var pass) && pass.Step == all.Configuration
+                && pass.Disk == parts.Own.Open().Origin && counts(pass));
 
-    private sealed record Pass(long Begun, long Ended, long Step, Compared Result);
+    /// <summary>A comparison counts only for the id that this disk had at its beginning.</summary>
+    private sealed record Pass(long Begun, long Ended, long Step, ulong Disk, Compared Result);
 
     private static partial class Log
     {

@@ -19,11 +19,17 @@ internal sealed class BegunTables(string data)
     public bool Has(long table) => Use(tables => tables.Contains(Name(table)));
 
     /// <summary>Adds tables; they are on the disk when this returns.</summary>
-    public void Add(IEnumerable<long> more) => Use(tables =>
+    public void Add(IEnumerable<long> more) => Change(tables => tables.UnionWith(more.Select(Name)));
+
+    /// <summary>Removes the tables that were made after a revision.</summary>
+    public void RemoveAfter(long revision) => Change(tables => tables.RemoveWhere(
+        name => long.TryParse(name, CultureInfo.InvariantCulture, out var table) && table > revision));
+
+    private void Change(Action<HashSet<string>> change) => Use(tables =>
     {
         var before = tables.Count;
-        tables.UnionWith(more.Select(Name));
-        if (tables.Count > before)
+        change(tables);
+        if (tables.Count != before)
         {
             DurableFile.Replace(_path, Encoding.ASCII.GetBytes(string.Join('\n', tables) + '\n'));
         }

@@ -56,6 +56,12 @@ internal sealed class CopyBackup : ICopyRows
             return null;
         }
 
+        await parts.Witnesses.AwaitGreetingAsync(stop).ConfigureAwait(false);
+        if (parts.Gossip.FormerHistory is not null)
+        {
+            throw new IOException($"{parts.Options.Node} has yet to sort out its replicas from before a recovery");
+        }
+
         var backup = new CopyBackup(parts, pages, server, tables, isLocal);
         for (var at = 0; at < tables.Length; at++)
         {

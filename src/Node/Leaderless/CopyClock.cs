@@ -12,6 +12,9 @@ internal sealed class CopyClock(TimeProvider time, TimeSpan skew)
     /// <summary>Now, in microseconds since 1970.</summary>
     public long Now => (time.GetUtcNow() - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
 
+    /// <summary>How far clocks may differ, in microseconds.</summary>
+    public long Skew => _skew;
+
     /// <summary>Whether no sound clock shows a time yet.</summary>
     public bool IsFarAhead(long at) => at - _skew > Now;
 

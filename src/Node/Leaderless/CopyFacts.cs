@@ -12,6 +12,15 @@ namespace RaftCluster.Node.Leaderless;
 /// <param name="Floor">The latest time of a forgotten tombstone. New stamps are later, whatever the clock says.</param>
 internal sealed record CopyFacts(CopyHolders Holders, long Generation = 0, long LeastGeneration = 0, long Floor = 0)
 {
+    /// <summary>
+    /// A recovery or an accepted loss has left disks behind that may return. Before this generation is the least one,
+    /// they may have rows of which no holder knows.
+    /// </summary>
+    public long LossUntil { get; init; }
+
+    /// <summary>Whether such a disk may still bring its rows.</summary>
+    public bool MayRowsReturn => LeastGeneration < LossUntil;
+
     /// <summary>The greater of each fact; this very object when the other adds nothing.</summary>
     public CopyFacts With(CopyFacts other)
     {
@@ -19,7 +28,10 @@ internal sealed record CopyFacts(CopyHolders Holders, long Generation = 0, long 
             other.Holders.Configuration > Holders.Configuration ? other.Holders : Holders,
             Math.Max(Generation, other.Generation),
             Math.Max(LeastGeneration, other.LeastGeneration),
-            Math.Max(Floor, other.Floor));
+            Math.Max(Floor, other.Floor))
+        {
+            LossUntil = Math.Max(LossUntil, other.LossUntil),
+        };
         return both == this ? this : both;
     }
 
@@ -42,6 +54,7 @@ internal sealed record CopyFacts(CopyHolders Holders, long Generation = 0, long 
             }
         }
 
+        writer.Write(LossUntil);
         return bytes.ToArray();
     }
 
@@ -52,7 +65,11 @@ internal sealed record CopyFacts(CopyHolders Holders, long Generation = 0, long 
         var reader = new FrameReader(bytes);
         var (generation, least, floor, configuration) = (reader.Int64(), reader.Int64(), reader.Int64(), reader.Int64());
         var voters = ReadNames(ref reader);
-        return new CopyFacts(new CopyHolders(configuration, voters, voters.IndexOf(self)) { Learners = ReadNames(ref reader) }, generation, least, floor);
+        var holders = new CopyHolders(configuration, voters, voters.IndexOf(self)) { Learners = ReadNames(ref reader) };
+        return new CopyFacts(holders, generation, least, floor)
+        {
+            LossUntil = reader.Remaining == 0 ? 0 : reader.Int64(),
+        };
     }
 
     private static ImmutableArray<string> ReadNames(ref FrameReader reader)

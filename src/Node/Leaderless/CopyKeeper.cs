@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Leaderless;
 /// </summary>
 internal sealed class CopyKeeper(
     CopyParts parts, AntiEntropy entropy, Transition transition, Delivery delivery, TombstoneSweep sweep, CopyRoom room,
-    Mover mover, Strays strays)
+    Mover mover, Strays strays, FolderMerge merge)
     : IAsyncDisposable
 {
     private static readonly TimeSpan _look = TimeSpan.FromMilliseconds(500);
@@ -46,7 +46,15 @@ internal sealed class CopyKeeper(
         await using var timer = parts.Time.CreateTimer(_ => Wake(), null, _look, _look);
         while (await _wakes.Reader.ReadAsync(stop).ConfigureAwait(false))
         {
+            if (!await parts.Guard.AdoptAsync().ConfigureAwait(false))
+            {
+                // The other members know which of the folder's tables are still the cluster's.
+                Run("greeting", parts.Witnesses.GreetAsync);
+                continue;
+            }
+
             await FollowTablesAsync().ConfigureAwait(false);
+            TellWitnesses();
             var all = parts.Gossip.Holders;
             entropy.Prune();
             foreach (var node in parts.Gossip.Members.Where(node => node != parts.Options.Node))
@@ -73,6 +81,11 @@ internal sealed class CopyKeeper(
             if (IsSweepDue())
             {
                 Run("sweep", SweepAsync);
+            }
+
+            if (parts.Tables.Leaderless.Count > 0 && merge.IsDue)
+            {
+                Run("merge", merge.RunAsync);
             }
 
             if (room.IsDue)
@@ -103,6 +116,26 @@ internal sealed class CopyKeeper(
         copy.PruneWrites(parts.Tables.IsGone);
         delivery.Prune();
         await parts.Gossip.KeepAsync().ConfigureAwait(false);
+        await parts.Guard.KeepAsync().ConfigureAwait(false);
+    }
+
+    private void TellWitnesses()
+    {
+        if (parts.Tables.Leaderless.Count == 0)
+        {
+            return;
+        }
+
+        if (!_jobs.ContainsKey("first greeting"))
+        {
+            Run("first greeting", parts.Witnesses.GreetAsync);
+            return;
+        }
+
+        foreach (var node in parts.Witnesses.Untold)
+        {
+            Run($"mark {node}", token => parts.Witnesses.TellAsync(node, token));
+        }
     }
 
     private async Task IndexAsync(CancellationToken stop)

@@ -42,6 +42,17 @@ internal sealed record CopyPage(PlaceRange Range, IReadOnlyList<KeptRow> Rows)
         return page.Rows.Count < MostRows && page.Bytes < MostBytes ? page : page with { Range = range.UpTo(page.Rows[^1].Place) };
     }
 
+    /// <summary>Reads all pages of a range, each when it is asked for.</summary>
+    public static IEnumerable<CopyPage> ReadAll(LocalCopy copy, PlaceRange range)
+    {
+        while (!range.IsEmpty)
+        {
+            var page = Read(copy, range);
+            yield return page;
+            range = range.Behind(page.Range);
+        }
+    }
+
     /// <summary>The length of the first page of a range.</summary>
     public static long LengthOf(LocalCopy copy, PlaceRange range) =>
         range.IsEmpty ? 0 : copy.LengthOf(range.From, range.To, MostRows, MostBytes, range.Descending);

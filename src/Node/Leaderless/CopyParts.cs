@@ -9,12 +9,13 @@ namespace RaftCluster.Node.Leaderless;
 /// <param name="Tables">The definitions.</param>
 /// <param name="Own">This node's copy.</param>
 /// <param name="Gossip">The members, and how far tombstones are forgotten.</param>
+/// <param name="Guard">Knows whether the folder is the one that the cluster knows.</param>
 /// <param name="Peers">The ways to the other copies.</param>
 /// <param name="Layouts">Where the partitions of placed tables are.</param>
 /// <param name="Time">The clock.</param>
 internal sealed record CopyParts(
-    LeaderlessOptions Options, TableRouter Tables, OwnCopy Own, Gossip Gossip, CopyPeers Peers, Layouts Layouts,
-    TimeProvider Time)
+    LeaderlessOptions Options, TableRouter Tables, OwnCopy Own, Gossip Gossip, FolderGuard Guard, CopyPeers Peers,
+    Layouts Layouts, TimeProvider Time)
 {
     /// <summary>The counts.</summary>
     public CopyMeasures Measures { get; } = new();
@@ -31,6 +32,16 @@ internal sealed record CopyParts(
     /// <summary>The rate of moves.</summary>
     public SharedRate MovePace { get; } = new(Options.MoveRate, Time);
 
+    /// <summary>The members that remember how far this replica has written.</summary>
+    public Witnesses Witnesses { get; } = new(Options.Node, Own, Gossip, Peers, Time);
+
+    /// <summary>Opens this node's replica of a table for a client's request.</summary>
+    public async ValueTask<LocalCopy> OpenAsync(Table table, CancellationToken cancellation)
+    {
+        await Witnesses.AwaitGreetingAsync(cancellation).ConfigureAwait(false);
+        return await Own.OpenAsync(table.Created).ConfigureAwait(false);
+    }
+
     /// <summary>The nodes that hold a partition.</summary>
     public HolderSet HoldersOf(long partition) =>
         CopyKey.IsPlaced(partition) ? Layouts.HoldersOf(partition) : Gossip.Voters;
@@ -38,6 +49,11 @@ internal sealed record CopyParts(
     /// <summary>Refuses numbers that a table does not have, and a table whose rows are yet to be loaded.</summary>
     public RowOutcome? Check(Table table, RowOptions options)
     {
+        if (Gossip.FormerHistory is not null)
+        {
+            return new RowOutcome.FormerHistory();
+        }
+
         if (table.Definition.Leaderless is not { Partitions: > 0, N: { } n })
         {
             return options.Check(Gossip.Voters.Copies);

@@ -69,6 +69,15 @@ internal enum CopyQuestion : byte
 /// <param name="Record">What is to be merged, or the place up to which rows are compared; empty where neither is.</param>
 internal readonly record struct CopyRequest(CopyQuestion Question, byte[] Place, ulong Known, ReadOnlyMemory<byte> Record)
 {
+    /// <summary>Nodes before 0.4.0 take a generation with this bit for one that is past, and reject the write.</summary>
+    private const ulong ReadWaits = 1ul << 63;
+
+    /// <summary>Of a write, the generation in which its record was read.</summary>
+    public long Generation => (long)(Known & ~ReadWaits);
+
+    /// <summary>Whether a read can't answer without this write, so that a low disk takes it.</summary>
+    public bool IsAwaitedByRead => (Known & ReadWaits) != 0;
+
     /// <summary>About how long it is in a frame.</summary>
     public int Length => 1 + 2 + Place.Length + 8 + 4 + Record.Length;
 
@@ -77,6 +86,9 @@ internal readonly record struct CopyRequest(CopyQuestion Question, byte[] Place,
 
     /// <summary>Asks to merge a record, which was read in a generation or made from one that was.</summary>
     public static CopyRequest Write(byte[] place, ReadOnlyMemory<byte> record, long generation) => new(CopyQuestion.Write, place, (ulong)generation, record);
+
+    /// <summary>The same write, with <see cref="IsAwaitedByRead"/>.</summary>
+    public CopyRequest AwaitedByRead() => this with { Known = Known | ReadWaits };
 
     /// <summary>Asks about a whole table, or a partition.</summary>
     public static CopyRequest About(CopyQuestion question, long table) => new(question, CopyKey.Of(table, []), 0, default);

@@ -21,10 +21,12 @@ internal sealed class CopyServer(
     public async ValueTask<byte[]> AnswerAsync(ReadOnlyMemory<byte> body)
     {
         var (facts, requests) = CopyFrames.ReadAsk(body);
-        parts.Gossip.Hear(facts.Span);
+        var sender = await parts.Guard.HearAsync(facts).ConfigureAwait(false);
         var answers = await AnswerAsync(requests).ConfigureAwait(false);
         // The facts of afterwards: a comparison under newer members may have passed these rows before they were written.
-        return CopyFrames.Answer(parts.Gossip.Encoded, answers);
+        var frame = CopyFrames.Answer(parts.Guard.EncodeFor(sender?.Node), answers);
+        parts.Guard.Remember(sender);
+        return frame;
     }
 
     /// <summary>Asks any node's copy, this node's too.</summary>
@@ -37,6 +39,11 @@ internal sealed class CopyServer(
         if (node != parts.Options.Node)
         {
             return await parts.Peers.AskAllAsync(node, requests, stop, channel, keepsRecords).ConfigureAwait(false);
+        }
+
+        if (parts.Gossip.FormerHistory is not null)
+        {
+            return null;
         }
 
         var answers = await AnswerAsync([.. requests]).ConfigureAwait(false);
@@ -62,6 +69,7 @@ internal sealed class CopyServer(
 
             if (parts.Tables.IsDropped(table))
             {
+                await parts.Own.KeepDropAsync(table).ConfigureAwait(false);
                 answers[at] = CopyAnswer.Refuse(CopyRefusal.TableGone);
                 continue;
             }

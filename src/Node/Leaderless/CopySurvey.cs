@@ -78,6 +78,7 @@ internal sealed class CopySurvey(
     /// <summary>Makes the copies that answer equal, and declares them complete: an operator accepts that writes on lost disks are gone.</summary>
     public async Task<(string Node, Compared Result)[]> AcceptLossAsync(Table table, CancellationToken stop)
     {
+        parts.Gossip.ExpectReturningRows();
         var results = await CompareAsync(table, stop).ConfigureAwait(false);
         CopyRequest[] accept = [CopyRequest.About(CopyQuestion.AcceptLoss, table.Created)];
         foreach (var (at, (node, result)) in results.Index())

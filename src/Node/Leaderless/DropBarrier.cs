@@ -50,21 +50,25 @@ internal sealed class DropBarrier(CopyParts parts)
     {
         try
         {
-            while (node != parts.Options.Node)
+            if (node == parts.Options.Node)
+            {
+                await parts.Own.KeepDropAsync(table).WaitAsync(cancellation).ConfigureAwait(false);
+                return true;
+            }
+
+            while (true)
             {
                 var answer = await parts.Peers.AskAsync(node, CopyRequest.About(CopyQuestion.Read, table), PeerChannel.CopyReads)
                     .WaitAsync(cancellation).ConfigureAwait(false);
                 if (answer?.IsRefused(CopyRefusal.TableGone) == true)
                 {
-                    break;
+                    return true;
                 }
 
                 await Task.Delay(_pause, parts.Time, cancellation).ConfigureAwait(false);
             }
-
-            return true;
         }
-        catch (OperationCanceledException)
+        catch (Exception ended) when (ended is OperationCanceledException or ObjectDisposedException)
         {
             return false;
         }

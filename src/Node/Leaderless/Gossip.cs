@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Routing;
 
 namespace RaftCluster.Node.Leaderless;
 
@@ -7,20 +8,30 @@ namespace RaftCluster.Node.Leaderless;
 /// Keeps the newest <see cref="CopyFacts"/> of this node's log, its disk and the other copies' frames. Majorities before and after a change
 /// of the members share a copy. So a node whose log is behind hears of the change in an answer, and asks again. For any thread.
 /// </summary>
-internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, OwnCopy own)
+internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, TableRouter tables, OwnCopy own)
 {
     private readonly Lock _gate = new();
     private volatile Known? _known;
     private volatile Known? _kept;
     private volatile bool _wasStored;
     private volatile bool _hasHeard;
-    private ulong? _formerCluster;
+    private volatile Former? _former;
+    private ulong _keptHistory;
 
     /// <summary>The newest facts.</summary>
     public CopyFacts Facts => Newest().Facts;
 
     /// <summary>The same, for a frame.</summary>
     public byte[] Encoded => Newest().Encoded;
+
+    /// <summary>Both, of one moment.</summary>
+    public (CopyFacts Facts, byte[] Encoded) Current => Newest() is var known ? (known.Facts, known.Encoded) : default;
+
+    /// <summary>
+    /// The history that the folder names, while that may not be the cluster's. Until <see cref="Adopt"/> neither its
+    /// rows nor its facts count.
+    /// </summary>
+    public ulong? FormerHistory => Newest() is not null ? _former?.History : null;
 
     /// <summary>The nodes that hold the copies.</summary>
     public CopyHolders Holders => Facts.Holders;
@@ -48,21 +59,59 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ow
     }
 
     /// <summary>Takes the facts of another copy's frame.</summary>
-    public void Hear(ReadOnlySpan<byte> encoded)
+    public void Hear(CopyFacts heard)
     {
-        if (!encoded.SequenceEqual(Encoded))
+        if (!ReferenceEquals(heard, Facts))
         {
-            var heard = CopyFacts.Read(encoded, options.Node);
-            if (IsSetBack(heard))
-            {
-                own.FailAsSetBack();
-            }
-
             Raise(heard);
         }
 
         _hasHeard = true;
     }
+
+    /// <summary>
+    /// Whether this replica is beyond the horizon of deletes. A generation becomes the least one only when every member
+    /// has it on its disk, so a folder that lacks it may have rows whose tombstones are forgotten. A new folder lacks it
+    /// too, but is neither complete nor has it got rows from others.
+    /// </summary>
+    public bool HasMissedDeletes(CopyFacts heard)
+    {
+        var generation = Facts.Generation;
+        if (heard.LeastGeneration <= generation || (!_wasStored && generation == 0))
+        {
+            return false;
+        }
+
+        var copy = own.Open();
+        return copy.Tables.States.ContainsValue(Completeness.Complete)
+            || (!copy.IsUnheard && copy.Read([], [], 1, 1).Count > 0);
+    }
+
+    /// <summary>Has the folder count as one of this history.</summary>
+    /// <param name="keepsFacts">Whether it has tables left, to which its generation applies.</param>
+    public void Adopt(bool keepsFacts)
+    {
+        lock (_gate)
+        {
+            var former = _former!;
+            if (keepsFacts)
+            {
+                Raise(former.History == holders.HistoryId ? former.Facts : former.Facts with { Holders = Holders });
+                Resume();
+            }
+
+            if (keepsFacts && former.History != holders.HistoryId)
+            {
+                ExpectReturningRows();
+            }
+
+            _former = null;
+        }
+    }
+
+    /// <summary>Notes that the cluster goes on without disks that may return.</summary>
+    /// <remarks>A sweep may have told those disks the next generation already.</remarks>
+    public void ExpectReturningRows() => Raise(Facts with { LossUntil = Facts.Generation + 2 });
 
     /// <summary>Takes those of some facts that are greater.</summary>
     public void Raise(CopyFacts facts)
@@ -80,28 +129,26 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ow
     /// <summary>Completes when the facts are on the disk, behind every write that was admitted under older ones.</summary>
     public async ValueTask KeepAsync()
     {
-        if (Newest() is var known && !ReferenceEquals(known, _kept))
+        var known = Newest();
+        if (_former is not null)
         {
-            await own.Open().NoteAsync(EncodeNote).ConfigureAwait(false);
-            _kept = known;
+            return;
         }
-    }
 
-    /// <summary>
-    /// A generation becomes the least one only when every member has it on its disk. A copy that lacks it may have rows
-    /// whose tombstones are forgotten. A new copy lacks it too, but until it hears the others it is incomplete, or an
-    /// empty learner.
-    /// </summary>
-    private bool IsSetBack(CopyFacts heard) => heard.LeastGeneration > Facts.Generation && _wasStored
-        && own.Open() is var copy
-        && (copy.Tables.States.ContainsValue(Completeness.Complete)
-            || (copy.Tables.States.ContainsValue(Completeness.Newcomer) && copy.Read([], [], 1, 1).Count > 0));
+        // The id of the history reaches an empty node with the log, which may be after its first note.
+        var history = holders.HistoryId;
+        if (!ReferenceEquals(known, _kept) || history != _keptHistory)
+        {
+            await own.Open().NoteAsync(() => [.. BitConverter.GetBytes(holders.HistoryId), .. _known!.Encoded])
+                .ConfigureAwait(false);
+            _kept = known;
+            _keptHistory = history;
+        }
 
-    /// <summary>The note names a former cluster until the generation in it is one of this cluster.</summary>
-    private byte[] EncodeNote()
-    {
-        var cluster = _hasHeard ? options.ClusterId : _formerCluster ?? options.ClusterId;
-        return [.. BitConverter.GetBytes(cluster), .. _known!.Encoded];
+        if (_hasHeard && own.Open().IsUnheard && ReferenceEquals(known, _known))
+        {
+            await own.Open().NoteHeardAsync().ConfigureAwait(false);
+        }
     }
 
     private Known Newest()
@@ -122,17 +169,25 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ow
             return new CopyFacts(logged);
         }
 
-        var (stored, cluster) = (CopyFacts.Read(note.AsSpan(sizeof(ulong)), options.Node), BitConverter.ToUInt64(note));
-        if (cluster != options.ClusterId)
+        var stored = CopyFacts.Read(note.AsSpan(sizeof(ulong)), options.Node);
+        if (BitConverter.ToUInt64(note) is var history && history != holders.HistoryId)
         {
-            // A recovered cluster has swept without this copy, and may need its rows.
-            _formerCluster = cluster;
-            return stored with { Holders = logged };
+            _former = new Former(history, stored);
+            return new CopyFacts(logged);
         }
 
-        _wasStored = true;
+        Resume();
         return stored;
     }
+
+    /// <summary>Goes on from an earlier process. The log may not have the drops yet that the folder knows.</summary>
+    private void Resume()
+    {
+        _wasStored = true;
+        Array.ForEach(own.Open().Dropped, tables.NoteDropped);
+    }
+
+    private sealed record Former(ulong History, CopyFacts Facts);
 
     private sealed record Known(CopyFacts Facts, byte[] Encoded)
     {

@@ -41,7 +41,7 @@ internal sealed class HolderQueue
     private readonly string _to;
     private readonly PeerChannel _channel;
     private readonly ICopyHolders _holders;
-    private readonly Gossip _gossip;
+    private readonly FolderGuard _guard;
     private readonly TableRouter _tables;
     private readonly Layouts _layouts;
     private readonly TimeProvider _time;
@@ -57,10 +57,10 @@ internal sealed class HolderQueue
     private long _failedAt;
 
     /// <summary>Makes the queue to a node.</summary>
-    public HolderQueue(string to, PeerChannel channel, ICopyHolders holders, Gossip gossip, TableRouter tables,
+    public HolderQueue(string to, PeerChannel channel, ICopyHolders holders, FolderGuard guard, TableRouter tables,
         Layouts layouts, TimeProvider time)
     {
-        (_to, _channel, _holders, _gossip, _tables, _time) = (to, channel, holders, gossip, tables, time);
+        (_to, _channel, _holders, _guard, _tables, _time) = (to, channel, holders, guard, tables, time);
         _layouts = layouts;
         // The timers outlive the request that came first, and must not keep its trace.
         using var detached = ExecutionContext.SuppressFlow();
@@ -197,13 +197,13 @@ internal sealed class HolderQueue
             {
                 var requests = taken.ConvertAll(static pending => pending.Request);
                 _layouts.AddQuestions(requests);
-                var frame = CopyFrames.Ask(_gossip.Encoded, requests);
+                var frame = CopyFrames.Ask(_guard.EncodeFor(_to), requests);
                 // No client waits for a comparison, whose answers may be long.
                 var limit = TimeSpan.FromSeconds((seconds * (_channel == PeerChannel.CopyComparisons ? 3 : 1)) + (frame.Length >> 20));
                 (var facts, answers) = await link.AskCopyAsync(
                     _channel, frame, body => CopyFrames.ReadAnswer(body, requests.Count), limit, CancellationToken.None)
                     .ConfigureAwait(false);
-                _gossip.Hear(facts);
+                _guard.Remember(await _guard.HearAsync(facts).ConfigureAwait(false));
                 _layouts.Hear(requests, answers, taken.Count);
             }
         }

@@ -18,7 +18,7 @@ internal sealed class Intake(CopyRequest request, CopyParts parts)
     private ReadOnlyMemory<byte> Merge(ReadOnlyMemory<byte> kept)
     {
         var merged = CopyRecord.Merge(kept, request.Record);
-        Answer = parts.Gossip.IsPast((long)request.Known) ? CopyAnswer.Refuse(CopyRefusal.Past)
+        Answer = parts.Gossip.IsPast(request.Generation) ? CopyAnswer.Refuse(CopyRefusal.Past)
             : LacksRoom(kept, merged) ? CopyAnswer.Refuse(CopyRefusal.DiskLow)
             : CopyAnswer.Kept;
         return Answer.IsDone ? merged : kept;
@@ -26,9 +26,10 @@ internal sealed class Intake(CopyRequest request, CopyParts parts)
 
     /// <summary>
     /// A low disk takes what leads to room: shorter records, deletes and expired rows. The sweep needs those
-    /// everywhere.
+    /// everywhere. It also takes what a read must spread, while enough of its reserve is left.
     /// </summary>
     private bool LacksRoom(ReadOnlyMemory<byte> kept, ReadOnlyMemory<byte> merged) =>
         merged.Length >= kept.Length && !merged.Equals(kept) && parts.Options.IsDiskLow()
+        && !(request.IsAwaitedByRead && parts.Options.HasRoomForRepairs())
         && CopyRecord.TryRead(merged)?.Versions.Any(version => Tombstones.IsLive(version, parts.Clock.Now)) != false;
 }

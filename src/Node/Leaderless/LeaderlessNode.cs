@@ -37,10 +37,11 @@ internal sealed class LeaderlessNode : ICopyDuties, IAsyncDisposable
         (_holders, _store) = (holders, store);
         Tables = new TableRouter(store);
         _own = new OwnCopy(options, holders, Tables, time, logger);
-        var gossip = new Gossip(options, holders, _own);
+        var gossip = new Gossip(options, holders, Tables, _own);
         var layouts = new Layouts(options.Node, new PlacementRows(store, options.Log), _own);
+        var guard = new FolderGuard(options, holders, Tables, _own, gossip, layouts, logger);
         _parts = new CopyParts(
-            options, Tables, _own, gossip, new CopyPeers(holders, gossip, Tables, layouts, time), layouts, time);
+            options, Tables, _own, gossip, guard, new CopyPeers(holders, guard, Tables, layouts, time), layouts, time);
         _entropy = new AntiEntropy(_parts, logger);
         _handOff = new HandOff(_parts, _entropy.Demand);
         var transition = new Transition(_parts, _entropy);
@@ -55,7 +56,8 @@ internal sealed class LeaderlessNode : ICopyDuties, IAsyncDisposable
         Sweep = new TombstoneSweep(_parts, _server);
         Room = new CopyRoom(_parts);
         _keeper = new CopyKeeper(
-            _parts, _entropy, transition, delivery, Sweep, Room, new Mover(_parts, _server, disks, logger), Strays);
+            _parts, _entropy, transition, delivery, Sweep, Room, new Mover(_parts, _server, disks, logger), Strays,
+            new FolderMerge(_parts, quorums, logger));
         Rows = new LeaderlessRows(_parts, quorums, transition);
         Pages = new RowPages(_parts, _server);
         Survey = new CopySurvey(_parts, _server, _entropy, Rows, placed);
@@ -118,7 +120,10 @@ internal sealed class LeaderlessNode : ICopyDuties, IAsyncDisposable
     public CopyMeasures Measures => _parts.Measures;
 
     /// <summary>How many tables its own copy has that lack rows which it acknowledged.</summary>
-    public int Incomplete =>
+    public int Incomplete => Tables.Leaderless.Count > 0 && _own.Current is not null
+        && _parts.Gossip.FormerHistory is not null ? Tables.Leaderless.Count : Unfilled;
+
+    private int Unfilled =>
         (_holders.Holders.Own >= 0 ? Tables.OfVoters.Count(table => _own.IsIncomplete(table.Created)) : 0)
         + Tables.Placed.Count(Placement.IsRefilled);
 

@@ -8,6 +8,9 @@ namespace RaftCluster.Node.Leaderless;
 /// <param name="Data">Its data folder.</param>
 internal sealed record LeaderlessOptions(string Node, string Data)
 {
+    /// <summary>So much of a large reserve stays for deletes and for the log.</summary>
+    private const long LeastFreeBytes = 256 << 20;
+
     /// <summary>The cluster's id. A recovered cluster has a new one, and other members.</summary>
     public ulong ClusterId { get; init; }
 
@@ -41,6 +44,12 @@ internal sealed record LeaderlessOptions(string Node, string Data)
     /// <summary>Whether the disk is below its reserve.</summary>
     public Func<bool> IsDiskLow { get; init; } = static () => false;
 
+    /// <summary>Whether a low disk still has room for rows without which a read can't answer.</summary>
+    public Func<bool> HasRoomForRepairs { get; init; } = static () => true;
+
+    /// <summary>Ends the node with an exit code and a message.</summary>
+    public Action<int, string> Stop { get; init; } = FailStop.Now;
+
     /// <summary>How many bytes the disk has left.</summary>
     public Func<long> FreeBytes { get; init; } = static () => long.MaxValue;
 
@@ -58,6 +67,8 @@ internal sealed record LeaderlessOptions(string Node, string Data)
         MoveRate = options.MoveRate,
         MaxClockSkew = options.MaxClockSkew,
         IsDiskLow = () => space?.Look().IsLow == true,
+        HasRoomForRepairs = () => space?.Look() is not { } room
+            || room.Free > room.Working + Math.Min(room.Reserve / 2, LeastFreeBytes),
         FreeBytes = () => space?.Look().Free ?? long.MaxValue,
         Budget = space?.Budget ?? new DiskBudget(),
     };

@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Leaderless;
 /// a read that finds copies unequal has the newest version kept by a majority before it answers. So with majorities each row is
 /// linearizable, whatever the clocks say.
 /// </summary>
-internal sealed class LeaderlessRows(CopyParts parts, Quorums quorums, Transition transition)
+internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, Transition transition)
 {
     private readonly ulong _start = (ulong)Random.Shared.NextInt64(1, long.MaxValue);
 
@@ -22,7 +22,7 @@ internal sealed class LeaderlessRows(CopyParts parts, Quorums quorums, Transitio
         Table table, byte[] key, RowOptions options, CancellationToken cancellation)
     {
         var (place, copy) =
-            (Partitions.PlaceOf(table, key), await parts.Own.OpenAsync(table.Created).ConfigureAwait(false));
+            (Partitions.PlaceOf(table, key), await parts.OpenAsync(table, cancellation).ConfigureAwait(false));
         var all = parts.Gossip.Holders;
         if (parts.Check(table, options) is { } beyond)
         {
@@ -57,7 +57,7 @@ internal sealed class LeaderlessRows(CopyParts parts, Quorums quorums, Transitio
         Table table, byte[] key, WantedWrite wanted, RowOptions options, CancellationToken cancellation)
     {
         var (place, copy) =
-            (Partitions.PlaceOf(table, key), await parts.Own.OpenAsync(table.Created).ConfigureAwait(false));
+            (Partitions.PlaceOf(table, key), await parts.OpenAsync(table, cancellation).ConfigureAwait(false));
         var write = Begin(table.Definition, wanted, place);
         if ((wanted.Context is not null && write.Replaced is null
             ? new RowOutcome.WrongContext()
@@ -100,13 +100,15 @@ internal sealed class LeaderlessRows(CopyParts parts, Quorums quorums, Transitio
         write = write with
         {
             HasMajority = Math.Min(gathered.Answered, gathered.Quorum.Needed) >= gathered.Quorum.All.Majority,
+            IsStandIn = gathered.Quorum.All is { IsPlaced: true, Own: < 0 },
         };
         var isAbsent = wanted.IsDelete && live == 0 && readable is not null && gathered.IsEnough;
         if (isAbsent && wanted.Context is null && write.HasMajority && options.W is null
-            && row.Versions.All(static one => one.IsDelete))
+            && row.Versions.All(static one => one.IsDelete)
+            && !(table.Definition.Conflicts == ConflictRule.Newest && parts.Gossip.Facts.MayRowsReturn))
         {
-            // As a read: nobody may find the row after this. A tombstone is needed if a copy that was not asked may
-            // have the row, or if it has expired by this clock, which may be fast.
+            // As a read: nobody may find the row after this. A tombstone is needed if a copy that was not asked or a
+            // lost disk may have the row, or if it has expired by this clock, which may be fast.
             return parts.Measures.Count(await RepairAsync(copy, place, gathered, cancellation).ConfigureAwait(false) ?? new RowOutcome.Absent());
         }
 
@@ -136,12 +138,14 @@ internal sealed class LeaderlessRows(CopyParts parts, Quorums quorums, Transitio
     /// <param name="key">Its key.</param>
     /// <param name="ttlMs">How long it is to be there from now on; 0 for ever.</param>
     /// <param name="options">The copies that it must reach.</param>
+    /// <param name="repetition">What the client knows of earlier attempts; null when it says nothing.</param>
     /// <param name="cancellation">Ends the wait.</param>
     public async ValueTask<RowOutcome> MoveExpiryAsync(
-        Table table, byte[] key, long ttlMs, RowOptions options, CancellationToken cancellation)
+        Table table, byte[] key, long ttlMs, RowOptions options, Repetition? repetition,
+        CancellationToken cancellation)
     {
         var (place, copy) =
-            (Partitions.PlaceOf(table, key), await parts.Own.OpenAsync(table.Created).ConfigureAwait(false));
+            (Partitions.PlaceOf(table, key), await parts.OpenAsync(table, cancellation).ConfigureAwait(false));
         if ((parts.Check(table, options)
             ?? (parts.Options.IsDiskLow() ? new RowOutcome.DiskLow() : null)) is { } wrong)
         {
@@ -167,6 +171,11 @@ internal sealed class LeaderlessRows(CopyParts parts, Quorums quorums, Transitio
             var missing = row is null ? (RowOutcome)new RowOutcome.Unreadable() : new RowOutcome.Absent();
             return parts.Measures.Count(
                 await RepairAsync(copy, place, gathered, cancellation).ConfigureAwait(false) ?? missing);
+        }
+
+        if (repetition?.MayBeOvertaken(row, parts.Clock, parts.Gossip.Facts.Floor) == true)
+        {
+            return parts.Measures.Count(new RowOutcome.NotRepeated());
         }
 
         var record = ExpiryMove.Make(table.Definition.Conflicts, row, ttlMs, parts.Clock, now);
@@ -210,12 +219,6 @@ internal sealed class LeaderlessRows(CopyParts parts, Quorums quorums, Transitio
         };
     }
 
-    /// <summary>
-    /// Whether a reader was shown writes of a merged row that are not here, and that can't be forgotten ones.
-    /// </summary>
-    private bool IsBehind(RowVersions row, ReadContext? read) => read is not null && !row.Seen.Covers(read.Seen)
-        && Tombstones.Latest(read.Seen) > parts.Gossip.Facts.Floor;
-
     /// <summary>Asks the copies once there is memory for their records; null when there was none in time.</summary>
     private async ValueTask<QuorumRecords?> GatherAsync(
         LocalCopy copy, byte[] place, RowOptions options, bool isWrite, RecordShare share,
@@ -242,32 +245,6 @@ internal sealed class LeaderlessRows(CopyParts parts, Quorums quorums, Transitio
             copy, place, new RowOptions(R: RowOptions.All, Sloppy: true), isWrite: false, share, cancellation)
             .ConfigureAwait(false);
         return CopyRecord.TryRead(CopyRecord.Merge(gathered.Merged, all.Merged));
-    }
-
-    private RowOutcome? Refuse(in VersionedWrite write, RowVersions row, int live)
-    {
-        if (!write.Wanted.IsDelete && parts.Options.IsDiskLow())
-        {
-            return new RowOutcome.DiskLow();
-        }
-
-        if (write.Replaced is not { } seen)
-        {
-            // One of the open versions may be this write's own, and then "nothing was done" would be wrong.
-            return live > 1 && (write.Wanted.IsDelete || write.Table.Conflicts == ConflictRule.Prompt)
-                && !write.MayFollowItself(isThere: true, hasChanged: false)
-                ? new RowOutcome.ConflictOpen(live)
-                : null;
-        }
-
-        // Such a context would replace writes that are yet to come.
-        if (Tombstones.Latest(seen) is var latest && latest > Tombstones.Latest(row.Seen)
-            && parts.Clock.IsFarAhead(latest))
-        {
-            return new RowOutcome.WrongContext();
-        }
-
-        return IsBehind(row, write.Read) ? new RowOutcome.BehindContext() : null;
     }
 
     /// <summary>Has the copies keep a row's new record.</summary>
@@ -364,12 +341,17 @@ internal sealed class LeaderlessRows(CopyParts parts, Quorums quorums, Transitio
 
 #endif
         var mustWait = gathered.Quorum.Needed >= gathered.Quorum.All.Majority && !gathered.HasStrays;
+        var write = CopyRequest.Write(place, gathered.Merged, gathered.Generation);
+        var options = new RowOptions(Sloppy: gathered.Quorum.IsSloppy);
         var spread = await quorums.SpreadAsync(
-            copy,
-            CopyRequest.Write(place, gathered.Merged, gathered.Generation),
-            new RowOptions(Sloppy: gathered.Quorum.IsSloppy),
-            gathered,
-            mustWait ? cancellation : new CancellationToken(canceled: true)).ConfigureAwait(false);
+            copy, write, options, gathered, mustWait ? cancellation : new CancellationToken(canceled: true))
+            .ConfigureAwait(false);
+        if (mustWait && !spread.IsMet && !cancellation.IsCancellationRequested)
+        {
+            spread = await quorums.SpreadAsync(copy, write.AwaitedByRead(), options, gathered, cancellation)
+                .ConfigureAwait(false);
+        }
+
         return mustWait && !spread.IsMet ? TooFew(spread.Having, spread.Quorum) : null;
     }
 

@@ -164,6 +164,7 @@ internal sealed partial class LocalCopy
         }
 
         Store(entry);
+        Volatile.Write(ref _written, _log.LastIndex);
         foreach (var (place, record) in changed)
         {
             Several.Follow(place, record);

@@ -46,10 +46,11 @@ internal sealed partial class LocalCopy : IAsyncDisposable
     /// <summary>Opens the copy in a data folder, or makes one there.</summary>
     /// <param name="data">The data folder.</param>
     /// <param name="failed">Told that the store can't go on: the process must end.</param>
+    /// <param name="name">The name of its folder.</param>
     /// <exception cref="StorageException">The store or its log can't be used.</exception>
-    public static LocalCopy Open(string data, Action<StorageException> failed)
+    public static LocalCopy Open(string data, Action<StorageException> failed, string name = FolderName)
     {
-        var (folder, isOpen) = (Path.Combine(data, FolderName), false);
+        var (folder, isOpen) = (Path.Combine(data, name), false);
         var log = SegmentedLog.Open(
             Path.Combine(folder, "log"),
             new SegmentedLogOptions { SegmentBytes = SegmentBytes, MemoryBytes = 1 << 20 },
@@ -217,19 +218,6 @@ internal sealed partial class LocalCopy : IAsyncDisposable
                 store.Apply(entry.Index, entry.Payload.Span);
             }
         }
-    }
-
-    /// <summary>Gives a new copy its id: another than any copy before it had, for those may have written what this one has not kept.</summary>
-    private void Begin()
-    {
-        _tables = CopiedTables.Read(_store.FindNote(_tablesName));
-        if (_store.FindNote(_originName) is not { } origin)
-        {
-            origin = BitConverter.GetBytes(Random.Shared.NextInt64(1, long.MaxValue));
-            Note(_originName, origin);
-        }
-
-        Origin = BitConverter.ToUInt64(origin);
     }
 
     private void Note(byte[] name, byte[] fact)

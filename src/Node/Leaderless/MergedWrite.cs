@@ -68,7 +68,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
     /// </summary>
     private bool AssignsSums => IsUnsurePut || (write.HasMajority && write.Read is null);
 
-    private bool IsUnsurePut => write.Wanted is { Repetition: Repetition.Maybe, Value: not null };
+    private bool IsUnsurePut => write.Wanted is { Repetition.Kind: RepeatKind.Maybe, Value: not null };
 
     private static int LengthOf(RowVersion version) => CopyValue.Read(version.Content).Value.Length;
 
@@ -100,7 +100,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
     {
         var wanted = write.Wanted;
         var hasSums = write.Table.Forms.Values.Any(static form => form.Rule == ColumnRule.Sum);
-        if (wanted.Repetition is not (null or Repetition.First) && hasSums
+        if (wanted.Repetition is { MayBeRepeat: true } && hasSums
             && (!AssignsSums || wanted.Steps?.Any(static step => step.Kind == StepKind.Add) == true))
         {
             return new RowOutcome.NotRepeated();
@@ -134,7 +134,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
     }
 
     private Stamped Keep(MergedRow row, RowVersion version) =>
-        CopyRecord.EncodeWithinLimits(RowVersions.Of(row), known) is { } record
+        CopyRecord.EncodeWithinLimits(RowVersions.Of(row), known, version.IsDelete) is { } record
         ? new Stamped(null, version, record)
         : new Stamped(new RowOutcome.TooLarge());
 }

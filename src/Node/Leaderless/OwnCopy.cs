@@ -89,15 +89,65 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
     public void NoteLosses() =>
         _begun.Add(definitions.OfVoters.Select(table => table.Created).Where(table => table <= holders.LostUpTo));
 
+    /// <summary>
+    /// Completes when the folder knows of a table's drop. The caller of the drop counts on the rejection, and after a
+    /// crash the log may not show the drop until there is a leader.
+    /// </summary>
+    public Task KeepDropAsync(long table) => table > 0 ? Open().NoteDroppedAsync(table) : Task.CompletedTask;
+
     /// <summary>Ends the node, so that its next start sets the copy aside and has it filled anew.</summary>
-    public void FailAsSetBack()
+    /// <param name="why">What is wrong with the folder.</param>
+    public void FailAsSetBack(string why)
     {
         var folder = Path.Combine(options.Data, LocalCopy.FolderName);
-        DurableFile.Replace(Path.Combine(folder, SetBackName), "set back\n"u8);
-        FailStop.Now(
+        lock (_opening)
+        {
+            DurableFile.Replace(Path.Combine(folder, SetBackName), "set back\n"u8);
+        }
+
+        options.Stop(
             StorageFaults.ExitCodeOf(StorageFault.Corrupt),
-            $"{folder} was set back to an older state, and could bring deleted rows back. Start the node again: the "
-            + "others then fill its copy anew");
+            $"{folder} {why}. Start the node again: it then sets the folder aside, and the others fill a new one");
+        throw new InvalidDataException($"{folder} {why}");
+    }
+
+    /// <summary>Gives a folder a name under which the node never opens it.</summary>
+    /// <returns>Its new path.</returns>
+    public string SetAside(string folder)
+    {
+        var name = $"{LocalCopy.FolderName}.damaged-{time.GetUtcNow().ToUnixTimeMilliseconds()}";
+        Directory.Move(folder, Path.Combine(options.Data, name));
+        return Path.Combine(options.Data, name);
+    }
+
+    /// <summary>Keeps the lineage of the cluster's history beside the folder.</summary>
+    public void Keep(CopyLineage lineage)
+    {
+        try
+        {
+            lineage.Save(options.Data);
+        }
+        catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
+        {
+            Fail(new StorageException(options.Data, StorageFault.Disk, failed.Message, failed));
+        }
+    }
+
+    /// <summary>
+    /// Drops the tables that a former history made after a revision, since new tables get their revisions. This may be
+    /// the last replica of their rows, so those go into files first.
+    /// </summary>
+    public async Task DropAfterAsync(long revision)
+    {
+        var copy = Open();
+        foreach (var table in copy.Tables.States.Keys.Where(table => table > revision))
+        {
+            SaveLost(copy, table);
+            await copy.ChangeAsync(kept => kept.Without(table)).ConfigureAwait(false);
+        }
+
+        _begun.RemoveAfter(revision);
+        NoteLosses();
     }
 
     /// <inheritdoc/>
@@ -120,7 +170,8 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
         var folder = Path.Combine(options.Data, LocalCopy.FolderName);
         if (File.Exists(Path.Combine(folder, SetBackName)))
         {
-            return BeginAnew(folder, "it was set back");
+            return BeginAnew(folder, "it was set back. If it has rows that no other node has, rename it to "
+                + $"{FolderMerge.FolderName}, which also brings back its rows that were deleted since");
         }
 
         try
@@ -137,10 +188,27 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
 
     private LocalCopy BeginAnew(string folder, string reason)
     {
-        var aside = $"{folder}.damaged-{time.GetUtcNow().ToUnixTimeMilliseconds()}";
-        Directory.Move(folder, aside);
+        var aside = SetAside(folder);
         LogSetAside(logger, reason, aside);
         return LocalCopy.Open(options.Data, Fail);
+    }
+
+    private void SaveLost(LocalCopy copy, long table)
+    {
+        var now = time.GetUtcNow().ToUnixTimeMilliseconds();
+        var path = Path.Combine(options.Data, $"{LocalCopy.FolderName}.lost-{table}-{now}.json");
+        try
+        {
+            if (LostRows.Save(copy, table, path, 1000 * now, options.IsDiskLow) is > 0 and var rows)
+            {
+                LogLost(logger, table, rows, path);
+            }
+        }
+        catch (IOException failed)
+        {
+            File.Delete(path);
+            FailAsSetBack($"has tables of a former cluster, whose rows can't be saved: {failed.Message}");
+        }
     }
 
     /// <summary>Takes over what a backup had, in a data folder that was made of one.</summary>
@@ -181,6 +249,11 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
 
     [LoggerMessage(1911, LogLevel.Warning, "this node's copy of the tables without a leader begins anew, to be filled by the others: {Reason}; what it was is in {Aside}")]
     private static partial void LogSetAside(ILogger logger, string reason, string aside);
+
+    [LoggerMessage(1922, LogLevel.Warning,
+        "this cluster does not have the table without a leader that a former one made at revision {Table}. This "
+        + "node's {Rows} rows of it are saved in {Path}, which 'raftctl import' reads")]
+    private static partial void LogLost(ILogger logger, long table, long rows, string path);
 
     private async ValueTask<LocalCopy> BeginAsync(LocalCopy copy, long table)
     {

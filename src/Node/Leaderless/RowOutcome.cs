@@ -111,6 +111,13 @@ internal abstract record RowOutcome
     /// <summary>The table is dropped, though this node may have yet to apply that. Nothing was done.</summary>
     public sealed record TableDropped : RowOutcome;
 
+    /// <summary>This node has yet to sort out its folder from before a recovery. Nothing was done.</summary>
+    public sealed record FormerHistory : RowOutcome;
+
+    /// <summary>The row names as many writers as it may, and this node would be one more. Nothing was done.</summary>
+    /// <param name="Max">How many that are.</param>
+    public sealed record TooManyWriters(int Max) : RowOutcome;
+
     /// <summary>A restore has left the table's rows out, and they are not loaded yet. Nothing was done.</summary>
     public sealed record NotLoaded : RowOutcome;
 

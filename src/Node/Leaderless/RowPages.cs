@@ -37,7 +37,7 @@ internal sealed class RowPages(CopyParts parts, CopyServer server)
     {
         var range = new PlaceRange(
             CopyKey.Of(table.Created, keys.Start.Span), keys.End.IsEmpty ? PlaceRange.Of(table.Created).To : CopyKey.Of(table.Created, keys.End.Span), descending);
-        var copy = await parts.Own.OpenAsync(table.Created).ConfigureAwait(false);
+        var copy = await parts.OpenAsync(table, cancellation).ConfigureAwait(false);
         var length = Partitions.ArePlaced(table) ? CopyPage.MostBytes : CopyPage.LengthOf(copy, range);
         using var share = new RecordShare(parts.Memory, table.Definition.Conflicts, length);
         while (await share.TakeAsync(cancellation).ConfigureAwait(false))
@@ -75,7 +75,7 @@ internal sealed class RowPages(CopyParts parts, CopyServer server)
     public async ValueTask<(List<CopyPage>? Pages, RowOutcome? Refusal)> AskAsync(
         Table table, PlaceRange range, RowOptions options, RecordShare? share, CancellationToken cancellation)
     {
-        var copy = await parts.Own.OpenAsync(table.Created).ConfigureAwait(false);
+        var copy = await parts.OpenAsync(table, cancellation).ConfigureAwait(false);
         if (parts.Check(table, options) is { } beyond)
         {
             return (null, beyond);

@@ -37,7 +37,7 @@ internal sealed class TombstoneSweep(CopyParts parts, CopyServer server)
 
         parts.Gossip.Raise(parts.Gossip.Facts with { LeastGeneration = _markedIn });
         var first = tables.First().Created;
-        var now = await PingAsync(all, first, stop).ConfigureAwait(false);
+        var now = AwaitsFormerDisks() ? null : await PingAsync(all, first, stop).ConfigureAwait(false);
         var agreed = now ?? await TimeOfMajorityAsync(all, first, stop).ConfigureAwait(false);
         var (marks, kept) = (new List<ulong>(), 0L);
         foreach (var (table, partition) in tables.SelectMany(Partitions.Of, (table, partition) => (table, partition)))
@@ -82,6 +82,12 @@ internal sealed class TombstoneSweep(CopyParts parts, CopyServer server)
             _marks = await BeginGenerationAsync(all, first, stop).ConfigureAwait(false) ? marks : [];
         }
     }
+
+    /// <summary>
+    /// After a recovery the other disks count as members that are away, until an operator resumes the moves.
+    /// </summary>
+    private bool AwaitsFormerDisks() => parts.Tables.Placed.Any(table =>
+        parts.Layouts.Of(table.Created) is { } layout && parts.Layouts.Settings.Holds(layout, parts.Options.Epoch));
 
     /// <summary>Begins a generation above every member's, and tells them.</summary>
     private async Task<bool> BeginGenerationAsync(CopyHolders all, long table, CancellationToken stop)

@@ -38,6 +38,9 @@ internal readonly record struct VersionedWrite(
     /// <summary>Whether a majority of the copies told what they have.</summary>
     public bool HasMajority { get; init; }
 
+    /// <summary>Whether this node does not hold the row, and so draws a new origin after each hand-over.</summary>
+    public bool IsStandIn { get; init; }
+
     /// <summary>
     /// Whether it may go to stand-ins though nobody within reach knows the row. What depends on the row can't: a patch,
     /// and a delete that removes only what it has seen.
@@ -53,13 +56,15 @@ internal readonly record struct VersionedWrite(
     /// <param name="isThere">Whether the row is there.</param>
     /// <param name="hasChanged">Whether it was written or deleted since the read of the context.</param>
     public bool MayFollowItself(bool isThere, bool hasChanged) =>
-        Wanted is { Repetition: Repetition.Maybe, Steps: null }
+        Wanted is { Repetition.Kind: RepeatKind.Maybe, Steps: null }
         && (Wanted.IsDelete ? isThere && hasChanged : hasChanged || (isThere && Replaced is null));
 
     /// <summary>Makes the only version of a row, with a time after the row's and after <paramref name="floor"/>.</summary>
     public Stamped Replace(RowVersions row, ulong origin, long floor)
     {
-        var time = Clock.Next(Math.Max(floor, Tombstones.Latest(row.Seen)));
+        // A repeat takes the time of its first attempt, so it loses to a later write that this node has not seen.
+        var latest = Math.Max(floor, Tombstones.Latest(row.Seen));
+        var time = Wanted.Repetition?.FirstAt(Clock.Now) is { } first ? Math.Max(first, latest + 1) : Clock.Next(latest);
 #if CHAOS
         time = StateMachine.Mutant.Is(StateMachine.Mutant.StampWithoutAsking) ? StateMachine.Mutant.LocalClock() : time;
 #endif
@@ -70,6 +75,13 @@ internal readonly record struct VersionedWrite(
     /// <summary>Adds a version beside the others, or merges it into the columns.</summary>
     public Stamped Add(RowVersions row, ulong origin, long floor)
     {
+        // Stand-ins leave half of the row's origins to its holders.
+        var max = IsStandIn ? CopyRecord.MaxOrigins / 2 : CopyRecord.MaxOrigins;
+        if (!Wanted.IsDelete && row.Seen.Origins.Length >= max && !row.Seen.Has(Stamp.At(1, origin)))
+        {
+            return new Stamped(new RowOutcome.TooManyWriters(max));
+        }
+
         var stamp = Stamp.At(
             Clock.Next(Math.Max(floor, Tombstones.Latest(row.Seen.With(Replaced ?? Seen.Nothing)))), origin);
         if (Table.Conflicts != ConflictRule.Merge)
@@ -160,7 +172,7 @@ internal readonly record struct VersionedWrite(
         }
 
         var others = ShownRow.Live(RowVersions.Of(row.Seen, kept), now).Count;
-        return CopyRecord.EncodeWithinLimits(written, row) is { } record
+        return CopyRecord.EncodeWithinLimits(written, row, version.IsDelete) is { } record
             ? new Stamped(null, version, record, others == 0 ? written.Seen : null) { Others = others }
             : new Stamped(new RowOutcome.TooLarge());
     }

@@ -16,19 +16,6 @@ internal enum StepKind
     RemoveElement,
 }
 
-/// <summary>What a client knows of earlier attempts of a write.</summary>
-internal enum Repetition
-{
-    /// <summary>There was none.</summary>
-    First,
-
-    /// <summary>It can't tell, and sends each attempt in this way. A browser repeats a request unasked.</summary>
-    Maybe,
-
-    /// <summary>One may have been applied.</summary>
-    Repeat,
-}
-
 /// <summary>A change of a part of a merged row.</summary>
 /// <param name="Kind">What it does.</param>
 /// <param name="Column">To which column; empty for a patch.</param>
@@ -63,6 +50,9 @@ internal sealed record WantedWrite
 
     /// <summary>What the client knows of earlier attempts; null when it says nothing.</summary>
     public Repetition? Repetition { get; init; }
+
+    /// <summary>Cancelled when the client has given this attempt up, and may have repeated it elsewhere.</summary>
+    public CancellationToken Abandoned { get; init; }
 
     /// <summary>Whether all members know merged rows with branches.</summary>
     public bool MayBranch { get; init; }

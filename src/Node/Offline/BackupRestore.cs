@@ -64,6 +64,7 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
             using (folder)
             {
                 var restored = await MakeAsync(chain, folder!).ConfigureAwait(false);
+                new CopyLineage(Recovery.IdOf(restored.Identity), []).Save(folder!.Path);
                 using var audit = AuditLog.Of(data, Node);
                 await audit.NoteAsync(AuditAction.OfUser("restore", json => Write(json, restored))).ConfigureAwait(false);
                 fault = folder!.Claim(restored.Identity, StatedOptions.All);

@@ -8,6 +8,8 @@ using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Faults;
+using RaftCluster.Node.Leaderless;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Offline;
 
@@ -91,7 +93,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
             var raises = Raises ?? chosen.HasEtcdClients();
             var made = Change(chosen, now);
             // Last: a node with such an entry must never meet the old cluster again.
-            RaisedTo = raises ? RaiseAsync(chosen, made, now).GetAwaiter().GetResult() : null;
+            RaisedTo = ForkAsync(chosen, made, raises, now).GetAwaiter().GetResult();
             audit.EndAsync(entry, AuditLog.Applied, json =>
             {
                 json.WriteString("clusterId", made.ClusterId);
@@ -122,6 +124,10 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
         var kept = Keep(chosen, identity.Epoch);
         SmallFile.Replace(disk, Path.Combine(kept, "recovery.json"), Record(chosen, identity, now));
 
+        // Before the identity: a node that does not know the ancestor takes its own replicas for foreign ones.
+        var parent = IdOf(before) ^ (chosen.Members?.Origin ?? 0);
+        CopyLineage.Of(IdOf(identity), parent, CopyLineage.Load(chosen.Path)).Save(chosen.Path);
+
         // The identity first: with a new cluster id this node meets nobody of the old cluster, whatever a crash leaves of the rest.
         SmallFile.Replace(disk, Path.Combine(chosen.Path, SurvivingFolder.IdentityName), identity.ToJson());
         ConfigurationStore.Replace(
@@ -144,14 +150,33 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
         return identity;
     }
 
-    private static async Task<long> RaiseAsync(SurvivingFolder chosen, NodeIdentity identity, DateTimeOffset now)
+    /// <summary>The cluster's id, which is also that of its history after a recovery or a restore.</summary>
+    public static ulong IdOf(NodeIdentity identity) =>
+        ulong.Parse(identity.ClusterId, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
+
+    /// <summary>Notes the last revision of the old history, and raises the revision if that is wanted.</summary>
+    private static async Task<long?> ForkAsync(
+        SurvivingFolder chosen, NodeIdentity identity, bool raises, DateTimeOffset now)
     {
+        var lineage = CopyLineage.Load(chosen.Path)!;
+        if (!raises && !MayHaveLeaderlessTables(chosen))
+        {
+            lineage.ForkedAt(0).Save(chosen.Path);
+            return null;
+        }
+
         // A failure is thrown to whoever asked, for here is no node to stop.
         await using var storage = await NodeStorage.OpenAsync(
             chosen.Path, [MemberAt(identity.Node, identity.Http, identity.Peer)], stop: static (_, _) => { })
             .ConfigureAwait(false);
-        return await RevisionRaise.RunAsync(storage.Rows, storage.Log, now).ConfigureAwait(false);
+        RevisionRaise.ApplyRest(storage.Rows, storage.Log);
+        lineage.ForkedAt(storage.Rows.Applied.Revision).Save(chosen.Path);
+        return raises ? await RevisionRaise.RunAsync(storage.Rows, storage.Log, now).ConfigureAwait(false) : null;
     }
+
+    private static bool MayHaveLeaderlessTables(SurvivingFolder chosen) =>
+        chosen.Members?.StateVersion >= EntryFormats.OfLeaderless
+        || Directory.Exists(Path.Combine(chosen.Path, LocalCopy.FolderName));
 
     /// <summary>The member at addresses that were checked before.</summary>
     public static Member MemberAt(string node, string http, string peer)

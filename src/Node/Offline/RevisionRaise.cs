@@ -50,12 +50,8 @@ internal static class RevisionRaise
             : Math.Max(position.Revision, position.Time) + Margin + Math.Max(0, clock - position.Time);
     }
 
-    /// <summary>Applies the rest of a log, and then raises the revision by one more entry.</summary>
-    /// <param name="rows">The rows.</param>
-    /// <param name="log">Their log, all of which counts.</param>
-    /// <param name="now">The time.</param>
-    /// <returns>The new revision.</returns>
-    public static async Task<long> RunAsync(RowStore rows, IRaftLog log, DateTimeOffset now)
+    /// <summary>Applies the rest of a log, all of which counts.</summary>
+    public static void ApplyRest(RowStore rows, IRaftLog log)
     {
         while (rows.Applied.Index < log.LastIndex)
         {
@@ -64,7 +60,16 @@ internal static class RevisionRaise
                 _ = rows.Apply(entry.Index, entry.Term, entry.Kind == LogEntryKind.Command ? entry.Payload : default);
             }
         }
+    }
 
+    /// <summary>Applies the rest of a log, and then raises the revision by one more entry.</summary>
+    /// <param name="rows">The rows.</param>
+    /// <param name="log">Their log, all of which counts.</param>
+    /// <param name="now">The time.</param>
+    /// <returns>The new revision.</returns>
+    public static async Task<long> RunAsync(RowStore rows, IRaftLog log, DateTimeOffset now)
+    {
+        ApplyRest(rows, log);
         var (raise, term) = (EntryOf(rows, RaiseOf(rows, now)), Math.Max(1, rows.Applied.Term));
         var index = log.Append(term, LogEntryKind.Command, raise);
         _ = await log.SyncAsync(index).ConfigureAwait(false);

@@ -30,7 +30,12 @@ public static class CopyRecord
     /// <summary>The longest name of such a column, in characters.</summary>
     public const int LongestName = 1000;
 
-    private const int MostOrigins = 200;
+    /// <summary>The most origins to which a put or a patch may bring a row.</summary>
+    public const int MaxOrigins = 400;
+
+    /// <summary>A delete is the way out for a row that has those, so it may add more. A context holds 1,000.</summary>
+    private const int MaxOriginsOfDelete = 2 * MaxOrigins;
+
     private const byte Format = 1;
     private const byte One = 1;
     private const byte Several = 2;
@@ -86,8 +91,9 @@ public static class CopyRecord
 
     /// <summary>Writes a row that a write has changed.</summary>
     /// <returns>Null when it has grown beyond a limit. Merges between copies are never refused, so the format has room for much more.</returns>
-    public static byte[]? EncodeWithinLimits(RowVersions row, RowVersions before) =>
-        row.Seen.Origins.Length <= Math.Max(MostOrigins, Math.Min(before.Seen.Origins.Length + 1, 2 * MostOrigins))
+    public static byte[]? EncodeWithinLimits(RowVersions row, RowVersions before, bool isDelete = false) =>
+        row.Seen.Origins.Length <= Math.Max(
+            MaxOrigins / 2, Math.Min(before.Seen.Origins.Length + 1, isDelete ? MaxOriginsOfDelete : MaxOrigins))
         && (row.Merged is not { Columns: var columns }
             || (columns.Count <= Math.Max(MostColumns, before.Merged?.Columns.Count ?? 0) && columns.Keys.All(name => name.Length <= LongestName)))
         && Encode(row) is var record && (record.Length <= MostBytes || record.Length <= Encode(before).Length)

@@ -43,7 +43,7 @@ public sealed partial class EveryEndpointInputTests
         ["query where"] = ["n", "n:is:1", "z:eq:1", "n:eq:x", ":eq:1"],
         ["query rev"] = ["0", "-1", "x", "999", "99999999999999999999"],
         ["query all"] = ["maybe", "1"],
-        ["query ttl"] = ["10", "soon", "-1s", "1ms", "25h", ""],
+        ["query ttl"] = ["10", "soon", "-1s", "1ms", "366d", ""],
         ["query ids"] = ["0", "1,,2", "x", ""],
         ["query lease"] = ["0", "-1", "x", ""],
         ["query since"] = ["x", "-1", "999", "99999999999999999999", ""],

@@ -76,6 +76,37 @@ public sealed class RowChangeTests
         Assert.Equal(200, (await node.SendAsync("PUT", Row, Whole(2), "Idempotency-Repeat: true")).Status);
     }
 
+    [Fact]
+    public async Task Repeat_that_states_its_age_replaces_no_later_write()
+    {
+        await using var node = await StartAsync("""{"leaderless":{}}""");
+        await node.SendAsync("PUT", Row, """{"n":2}""");
+
+        var again = await node.SendAsync("PUT", Row, """{"n":1}""", "Idempotency-Repeat: true; age=3600000");
+
+        Assert.Equal((504, "unknown"), (again.Status, again.Outcome));
+        Assert.Equal("""{"n":2}""", (await node.GetAsync(Row)).Text);
+    }
+
+    [Theory]
+    [InlineData("{}")]
+    [InlineData("""{"leaderless":{}}""")]
+    public async Task Row_of_any_table_may_live_for_a_year(string definition)
+    {
+        await using var node = await StartAsync(definition);
+
+        Assert.Equal(201, (await node.SendAsync("PUT", $"{Row}?ttl=365d", "{}")).Status);
+        Assert.Equal("ttl", (await node.SendAsync("PUT", $"{Row}?ttl=366d", "{}")).Field);
+    }
+
+    [Fact]
+    public async Task Drop_waits_for_the_replicas_though_the_leader_was_to_be_enough()
+    {
+        await using var node = await StartAsync("""{"leaderless":{}}""");
+
+        Assert.Equal(200, (await node.SendAsync("DELETE", "/v1/tables/t", null, "Raft-Durability: leader")).Status);
+    }
+
     [Theory]
     [InlineData(0)]
     [InlineData(2000)]

@@ -313,7 +313,7 @@ public sealed class CopyRoomTests
         await copies[1].PutAsync("42", """{"a":1}""", All, ttlMs: 3_600_000);
         copies[3].IsAway = true;
         await copies[3].Node.Rows.MoveExpiryAsync(
-            copies[3].Table, "42"u8.ToArray(), 0, new RowOptions(W: 1), TestContext.Current.CancellationToken);
+            copies[3].Table, "42"u8.ToArray(), 0, new RowOptions(W: 1), null, TestContext.Current.CancellationToken);
         copies.Nodes.ToList().ForEach(node => node.Time.Ahead = TimeSpan.FromHours(2));
         await copies.SweepAsync(1);
         copies[1].Time.Ahead = TimeSpan.Zero;

@@ -17,20 +17,6 @@ public sealed class MergedValueTests
     private static readonly RowOptions _all = new(W: RowOptions.All, R: RowOptions.All);
 
     [Fact]
-    public async Task Copy_of_a_former_cluster_keeps_its_rows_after_a_recovery()
-    {
-        await using var copies = Start(2, mayBranch: true, Stock, Tags);
-        await copies[2].PutAsync("k", Row(1), _all);
-        var setBack = await copies[2].SaveFolderAsync();
-        await copies.SweepAsync(3);
-
-        copies[2].Epoch++;
-        await setBack();
-
-        Assert.Equal(Row(1), await copies[2].ValueAsync("k", _all));
-    }
-
-    [Fact]
     public async Task Copy_that_was_set_back_and_is_alone_undoes_none_of_its_adds()
     {
         await using var copies = Start(3, mayBranch: true, Stock, Tags);

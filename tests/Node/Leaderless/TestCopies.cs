@@ -57,6 +57,13 @@ internal sealed class TestCopies : IAsyncDisposable
         }
     }
 
+    /// <summary>Commits a configuration of some voters, and no other members.</summary>
+    public void SetMembers(params int[] voters)
+    {
+        SetVoters(voters);
+        _nodes.ForEach(node => node.Holders = node.Holders with { Learners = [] });
+    }
+
     /// <summary>Has each node sweep its tombstones some times.</summary>
     public async Task SweepAsync(int times)
     {
@@ -118,6 +125,13 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
     public ShiftedTime Time { get; } = new();
 
     public bool IsDiskLow { get; set; }
+
+    public bool HasRoomForRepairs { get; set; } = true;
+
+    /// <summary>Why it wanted to end its process; null when it did not.</summary>
+    public string? Stopped { get; set; }
+
+    public string Data => _data;
 
     public int Epoch { get; set; } = 1;
 
@@ -191,6 +205,8 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
             Budget = Budget,
             RecordBytes = RecordBytes,
             Log = _log,
+            HasRoomForRepairs = () => HasRoomForRepairs,
+            Stop = (_, why) => Stopped = why,
             Epoch = Epoch,
             ClusterId = (ulong)Epoch,
         },
@@ -260,7 +276,7 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
             Table, Encoding.UTF8.GetBytes(key), write with { MayBranch = MayBranch }, terms, Cancellation);
 
     public async Task<RowOutcome> MoveExpiryAsync(string key, long ttlMs, RowOptions terms = default) =>
-        await Node.Rows.MoveExpiryAsync(Table, Encoding.UTF8.GetBytes(key), ttlMs, terms, Cancellation);
+        await Node.Rows.MoveExpiryAsync(Table, Encoding.UTF8.GetBytes(key), ttlMs, terms, null, Cancellation);
 
     public async Task<RowOutcome> GetAsync(string key, RowOptions terms = default) =>
         await Node.Rows.ReadAsync(Table, Encoding.UTF8.GetBytes(key), terms, Cancellation);

@@ -20,7 +20,7 @@ internal sealed record ImportPlan(string? Table, string Prefix, string? To, bool
     /// <summary>
     /// Whether a row is left out: it had a lease, and the file tells no time that a lease here can have.
     /// </summary>
-    internal bool LeavesOut(ImportedRow row) => row.IsLeased && !WithLeased && !(row.TimeLeft <= TimeSpan.FromDays(1));
+    internal bool LeavesOut(ImportedRow row) => row.IsLeased && !WithLeased && !(row.TimeLeft <= TimeSpan.FromDays(365));
 
     /// <summary>How long a row lives from now on; null for ever.</summary>
     internal TimeSpan? TimeToLiveOf(ImportedRow row) => row.IsLeased && WithLeased ? null : row.TimeLeft;
@@ -217,6 +217,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     }
 
     /// <summary>Writes a row of a table, and again while too few copies confirm it and the timeout lasts.</summary>
+    /// <remarks>The node rejects a repeat that could replace the write of another client.</remarks>
     private async Task<PutResult> PutAsync(Writing write, WriteOptions options)
     {
         var (rows, time) = (client.Table(plan.Table!), context.Terminal.Time);
@@ -246,7 +247,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             }
 
             await Task.Delay(_pause, time, context.Cancellation);
-            options = options with { Patience = left };
+            options = options with { Patience = left, RepeatsAfter = time.GetElapsedTime(began) };
         }
     }
 

@@ -67,6 +67,19 @@ internal static class CopyRefusals
         RowOutcome.OtherCopies other => Problem.Malformed(
             "n", $"n is {other.Of}: the table has that many copies, where later requests look for a row. "
             + "Choose with w and r how many a request waits for; nothing was done"),
+        RowOutcome.FormerHistory => new Problem(
+            ProblemCode.TooFewCopies,
+            "this node has yet to sort out its replicas from before a recovery; nothing was done. Ask again")
+        { Retryable = true },
+        RowOutcome.TooManyWriters { Max: CopyRecord.MaxOrigins } many => new Problem(
+            ProblemCode.TooLarge,
+            $"the row was written through {many.Max} disks and stand-ins, and has no room for another; nothing was "
+            + "done. Delete it, and write it anew after two times --compare-every, or use another key",
+            "key"),
+        RowOutcome.TooManyWriters => new Problem(
+            ProblemCode.TooFewCopies,
+            "no holder of the row answers, and the row has no room for writes through more stand-ins; nothing was done")
+        { Retryable = true },
         RowOutcome.NotLoaded => new Problem(
             ProblemCode.TooFewCopies,
             "the restore left this table's rows out; nothing was done. Run 'raftctl backup load FILE' first"),

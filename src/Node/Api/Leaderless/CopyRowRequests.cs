@@ -34,7 +34,7 @@ internal static class CopyRowRequests
         RequestContext request, Table table, byte[]? key, JsonElement value, long? ttlMs, Repetition? repetition,
         RowOptions options)
     {
-        if (key is null && repetition is not (null or Repetition.First))
+        if (key is null && repetition is { MayBeRepeat: true })
         {
             return request.RefuseAsync(CopyRefusals.NoSecondRow());
         }
@@ -98,7 +98,9 @@ internal static class CopyRowRequests
         var early = problem is not null ? new Result.Refused(problem) : await RaiseStateVersionAsync(request, deadline);
         await request.AnswerAsync(
             early ?? ResultOf(
-                table, await request.Node.Leaderless!.Rows.MoveExpiryAsync(table, key, ttl, options, deadline.Token),
+                table,
+                await request.Node.Leaderless!.Rows.MoveExpiryAsync(
+                    table, key, ttl, options, repetition, deadline.Token),
                 repetition));
     }
 
@@ -137,6 +139,7 @@ internal static class CopyRowRequests
     private static WantedWrite Complete(RequestContext request, Table table, WantedWrite write) => write with
     {
         Context = request.Options.Copies?.Resolve,
+        Abandoned = request.Options.IdempotencyKey is null ? default : request.Aborted,
         MayBranch = table.Definition.Conflicts == ConflictRule.Merge
             && request.Node.Consensus.StateVersion >= EntryFormats.OfBranches,
     };
@@ -161,7 +164,7 @@ internal static class CopyRowRequests
         {
             RowOutcome.Written written => new Result.CopyWritten(table.Name, made, written),
             RowOutcome.Removed removed => new Result.CopyRemoved(removed),
-            RowOutcome.Absent when repetition is not (null or Repetition.First) =>
+            RowOutcome.Absent when repetition is { MayBeRepeat: true } =>
                 new Result.Refused(CopyRefusals.AbsentAfterAttempt()),
             _ => new Result.Refused(CopyRefusals.Of(outcome)),
         };

@@ -11,12 +11,12 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal static class HolderForwarding
 {
-    /// <summary>Has a holder answer the request, unless this node is one or reaches none.</summary>
+    /// <summary>Has a holder answer the request, or redirects to one, unless this node is one or reaches none.</summary>
     /// <returns>Whether the request is answered. If not, nothing was done.</returns>
     public static ValueTask<bool> TryAsync(
         RequestContext request, Table table, byte[]? key, ReadOnlyMemory<byte> body) =>
         key is null || table.Definition.Conflicts == ConflictRule.Newest || !Partitions.ArePlaced(table)
-        || request.Options.IsForwarded || request.Options.NeverForward
+        || request.Options.IsForwarded
             ? default
             : ForwardAsync(request, table, key, body);
 
@@ -28,6 +28,12 @@ internal static class HolderForwarding
             || ClusterRequests.MemberOf(request.Node, name) is not { } holder)
         {
             return false;
+        }
+
+        if (request.Options.NeverForward)
+        {
+            await request.AnswerAsync(new Result.Redirect(holder));
+            return true;
         }
 
         var forwarded = await request.ForwardAsync(holder, body, deadline);

@@ -10,9 +10,18 @@ internal static class LeaseChecks
     public static readonly TimeSpan LongestTtl = TimeSpan.FromHours(24);
     public static readonly TimeSpan ShortestTtl = TimeSpan.FromMilliseconds(100);
 
+    /// <summary>As long as in a table without a leader, so that a row of any table can be imported into any other.</summary>
+    public static readonly TimeSpan MaxRowTtl = TimeSpan.FromDays(365);
+
     /// <summary>Reads how long a lease lasts without a keep-alive.</summary>
     /// <returns>What is wrong with it; null when nothing is.</returns>
-    public static Problem? ReadTtl(string text, out long milliseconds)
+    public static Problem? ReadTtl(string text, out long milliseconds) => ReadTtl(text, LongestTtl, out milliseconds);
+
+    /// <summary>Reads how long a row lives.</summary>
+    /// <returns>What is wrong with it; null when nothing is.</returns>
+    public static Problem? ReadRowTtl(string text, out long milliseconds) => ReadTtl(text, MaxRowTtl, out milliseconds);
+
+    private static Problem? ReadTtl(string text, TimeSpan max, out long milliseconds)
     {
         milliseconds = 0;
         if (!Duration.TryParse(text, out var ttl))
@@ -21,9 +30,9 @@ internal static class LeaseChecks
         }
 
         milliseconds = (long)ttl.TotalMilliseconds;
-        return ttl >= ShortestTtl && ttl <= LongestTtl
+        return ttl >= ShortestTtl && ttl <= max
             ? null
-            : Problem.Malformed("ttl", $"ttl is {Duration.Format(ShortestTtl)} to {Duration.Format(LongestTtl)}");
+            : Problem.Malformed("ttl", $"ttl is {Duration.Format(ShortestTtl)} to {Duration.Format(max)}");
     }
 
     /// <summary>Checks an owner's name.</summary>

@@ -1,4 +1,5 @@
 using System.Text;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Leaderless;
 using RaftCluster.StateMachine;
 
@@ -21,6 +22,20 @@ internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(
                 [new Operation.Delete(SystemTables.Tables, key)],
                 [new Operation.Range(SystemTables.Tables, key, (byte[])[.. key, 0], Limit: 1, KeysOnly: true)]);
         }
+    }
+
+    /// <summary>
+    /// Drops a table. The leader's disk alone is too little for a table without a leader, since its replicas would go on
+    /// to acknowledge writes.
+    /// </summary>
+    public static ValueTask RunAsync(RequestContext request, string table, Precondition when)
+    {
+        if (request.Options.Durability == Durability.Leader && RequestRouter.Leaderless(request.Node, table) is not null)
+        {
+            request.Options.Durability = Durability.Quorum;
+        }
+
+        return WritePath.RunAsync(request, new TableDrop(table, when), body: default);
     }
 
     /// <inheritdoc/>

@@ -94,7 +94,7 @@ internal sealed class PutInput(OperationHead head, Operation.Put stated, JsonEle
             return new LeaseChoice(id ?? 0, 0);
         }
 
-        if (LeaseChecks.ReadTtl(ttl, out var milliseconds) is { } wrong)
+        if (LeaseChecks.ReadRowTtl(ttl, out var milliseconds) is { } wrong)
         {
             reader.Fail("ttl", wrong.Detail.StartsWith("ttl ", StringComparison.Ordinal) ? wrong.Detail[4..] : wrong.Detail);
         }

@@ -47,13 +47,7 @@ internal static class CopyParameters
 
     /// <summary>What the client says of earlier attempts; null when it says nothing.</summary>
     public static Repetition? RepetitionOf(Call call) =>
-        ((string?)call.Request.Headers[HeaderNames.IdempotencyRepeat])?.ToUpperInvariant() switch
-        {
-            null => null,
-            "FALSE" => Repetition.First,
-            "MAYBE" => Repetition.Maybe,
-            _ => Repetition.Repeat,
-        };
+        (string?)call.Request.Headers[HeaderNames.IdempotencyRepeat] is { } text ? Repetition.Parse(text) : null;
 
     /// <summary>Takes the number of copies that the client counts on.</summary>
     public static int? TakeN(Call call) => call.Query.Take("n") is { } n ? CountOf(n) ?? 0 : null;

@@ -22,7 +22,7 @@ internal static class RowSpec
     private static readonly Parameter _ttl = InQuery(
         "ttl",
         Period,
-        $"Puts the row on a lease made for it, of {CommonSpec.TtlRange}, whose id the answer tells: without PUT "
+        "Puts the row on a lease made for it, of 100ms to 365d, whose id the answer tells: without PUT "
         + "/v1/leases/{id} the row goes when that time is over. It also goes, as a lease, with its last row.");
 
     private static readonly Parameter _onLease = InQuery(

@@ -166,7 +166,7 @@ internal static class WriteRow
 
         if (ttl is not null)
         {
-            var problem = LeaseChecks.ReadTtl(ttl, out var milliseconds);
+            var problem = LeaseChecks.ReadRowTtl(ttl, out var milliseconds);
             lease = new LeaseChoice(0, milliseconds);
             return problem;
         }

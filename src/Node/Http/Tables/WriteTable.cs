@@ -43,7 +43,7 @@ internal static class WriteTable
     /// <summary>Removes a table and all of its rows.</summary>
     public static ValueTask DeleteAsync(Call call) => (Check(call, out var table) ?? TableChecks.CheckRemovable(call, table)) is { } problem
         ? call.RefuseAsync(problem)
-        : WritePath.RunAsync(call, new TableDrop(table, call.Options.When), body: default);
+        : TableDrop.RunAsync(call, table, call.Options.When);
 
     /// <summary>
     /// The client of 0.2.0 ends a sharing by a conditional write with a key, and is the rare program that states no

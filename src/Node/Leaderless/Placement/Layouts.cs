@@ -82,6 +82,16 @@ internal sealed class Layouts(string node, PlacementRows rows, OwnCopy own)
         }
     }
 
+    /// <summary>Reads all layouts anew, since this node's disk has another id or other tables.</summary>
+    public void Reset()
+    {
+        lock (_gate)
+        {
+            _known.Clear();
+            Volatile.Write(ref _version, -1);
+        }
+    }
+
     /// <summary>Forgets the layouts of tables that are gone.</summary>
     public void Prune(TableRouter tables)
     {

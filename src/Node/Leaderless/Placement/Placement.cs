@@ -154,6 +154,7 @@ internal sealed class Placement(CopyParts parts, DiskSurvey disks, PlacedSurvey 
     /// <returns>Whether that is committed.</returns>
     public async Task<bool> AcceptLossAsync(Table table, CancellationToken stop)
     {
+        parts.Gossip.ExpectReturningRows();
         var named = parts.Layouts.Of(table.Created)?.Partitions.SelectMany(layout => layout.All).Distinct() ?? [];
         var answering = await survey.AnsweringAsync(table, named, stop).ConfigureAwait(false);
         await disks.RefreshAsync(isUrgent: true).WaitAsync(stop).ConfigureAwait(false);

@@ -46,8 +46,9 @@ export function copyFields(oninput, asksTtl) {
       box.hidden = !options && !asksTtl;
       return Boolean(options);
     },
-    headers: context => ({
-      ...MAY_REPEAT,
+    /** Without a context, the revision tells the node whether a repeat would replace a later write. */
+    headers: (context, revision = 0) => ({
+      ...(context ? MAY_REPEAT : { 'Idempotency-Repeat': `maybe; revision=${revision}` }),
       ...(w.value && { 'Raft-W': w.value }),
       ...(context && { 'Raft-Resolve': context }),
     }),

@@ -79,7 +79,7 @@ export function rowWriter(view) {
         return tell(overtaken(mine, seen, now));
       }
       const condition = seen ? { 'If-Match': seen.tag } : { 'If-None-Match': '*' };
-      Object.assign(headers, isCopied ? copies.headers(seen?.context) : condition);
+      Object.assign(headers, isCopied ? copies.headers(seen?.context, seen?.revision) : condition);
       if (mine === null) {
         return change('DELETE', path(), headers, null, seen);
       }
@@ -128,7 +128,7 @@ export function rowWriter(view) {
         'p',
         {},
         isCopied
-          ? 'Asking again is a new write, which may replace another’s.'
+          ? 'Asked again, it does nothing if somebody has written the row since.'
           : 'Asked again under the same name, it is done once, however often you ask.',
       ),
       h(

@@ -1,0 +1,93 @@
+using System.Collections.Immutable;
+using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Consensus.Transport;
+
+namespace RaftCluster.Node.Leaderless;
+
+/// <summary>
+/// The histories from which a cluster was recovered. A folder knows a table by its revision, and a recovered cluster
+/// gives revisions out again. So a table in a folder of an ancestor is the cluster's table only up to the fork.
+/// </summary>
+/// <param name="History">The history whose ancestors these are.</param>
+/// <param name="Ancestors">The newest first. A restored cluster has none, since its rows come from the backup.</param>
+internal sealed record CopyLineage(ulong History, ImmutableArray<Ancestor> Ancestors)
+{
+    private const string FileName = LocalCopy.FolderName + ".history";
+
+    /// <summary>Every frame between replicas carries the ancestors.</summary>
+    private const int MaxAncestors = 8;
+
+    /// <summary>The last revision that another history has in common with this one; 0 for none.</summary>
+    public long SharedWith(ulong history) => history == History
+        ? long.MaxValue
+        : Ancestors.FirstOrDefault(ancestor => ancestor.History == history).Revision;
+
+    /// <summary>The lineage of a history that goes on from another one.</summary>
+    /// <param name="history">The new history.</param>
+    /// <param name="parent">The other one.</param>
+    /// <param name="earlier">The ancestors that the folder knows already.</param>
+    public static CopyLineage Of(ulong history, ulong parent, CopyLineage? earlier) => new(
+        history, [.. (earlier?.Ancestors ?? []).Prepend(new Ancestor(parent, long.MaxValue)).Take(MaxAncestors)]);
+
+    /// <summary>The same, where nothing after a revision is shared.</summary>
+    public CopyLineage ForkedAt(long revision) => this with
+    {
+        Ancestors = [.. Ancestors.Select(one => one with { Revision = Math.Min(one.Revision, revision) })],
+    };
+
+    /// <summary>Reads the lineage in a data folder; null when it has none.</summary>
+    public static CopyLineage? Load(string data)
+    {
+        var path = Path.Combine(data, FileName);
+        try
+        {
+            var reader = new FrameReader(File.ReadAllBytes(path));
+            return Read(ref reader);
+        }
+        catch (Exception missing) when (missing is FileNotFoundException or InvalidDataException)
+        {
+            // The other nodes tell it again.
+            return null;
+        }
+    }
+
+    /// <summary>Replaces the lineage in a data folder.</summary>
+    public void Save(string data)
+    {
+        using var bytes = new MemoryStream();
+        using var writer = new BinaryWriter(bytes);
+        Write(writer);
+        DurableFile.Replace(Path.Combine(data, FileName), bytes.ToArray());
+    }
+
+    /// <summary>Writes it, as docs/formats/copies.md describes.</summary>
+    public void Write(BinaryWriter writer)
+    {
+        writer.Write(History);
+        writer.Write((byte)Ancestors.Length);
+        foreach (var (history, revision) in Ancestors)
+        {
+            writer.Write(history);
+            writer.Write(revision);
+        }
+    }
+
+    /// <summary>Reads what <see cref="Write"/> wrote.</summary>
+    /// <exception cref="InvalidDataException">The bytes end too early.</exception>
+    public static CopyLineage Read(ref FrameReader reader)
+    {
+        var history = reader.UInt64();
+        var ancestors = ImmutableArray.CreateBuilder<Ancestor>(reader.Byte());
+        while (ancestors.Count < ancestors.Capacity)
+        {
+            ancestors.Add(new Ancestor(reader.UInt64(), reader.Int64()));
+        }
+
+        return new CopyLineage(history, ancestors.MoveToImmutable());
+    }
+}
+
+/// <summary>A history from which a cluster was recovered.</summary>
+/// <param name="History">Its id.</param>
+/// <param name="Revision">The last revision that the cluster has of it.</param>
+internal readonly record struct Ancestor(ulong History, long Revision);

@@ -1,0 +1,171 @@
+using System.Collections.Concurrent;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Routing;
+
+namespace RaftCluster.Node.Leaderless;
+
+/// <summary>
+/// Decides whether this node's folder is still the one that the cluster knows. Every frame from another replica passes
+/// here before its content counts. The folder may be of another history, lack writes that it has acknowledged, or have
+/// missed deletes that the others have forgotten. For any thread.
+/// </summary>
+internal sealed partial class FolderGuard(
+    LeaderlessOptions options, ICopyHolders holders, TableRouter tables, OwnCopy own, Gossip gossip, Layouts layouts,
+    ILogger logger)
+{
+    private readonly PeerMarks _marks = new(own);
+    private readonly Lock _gate = new();
+
+    /// <summary>The nodes that were heard to know no lineage.</summary>
+    private readonly ConcurrentDictionary<string, bool> _withoutLineage = new(StringComparer.Ordinal);
+    private volatile CopyLineage? _lineage = CopyLineage.Load(options.Data);
+    private volatile bool _hasMetOlderNode;
+
+    private CopyLineage? Lineage => _lineage is { } known && known.History == holders.HistoryId ? known : null;
+
+    /// <summary>The facts for a frame to a node, and what this node says of itself.</summary>
+    /// <param name="node">The receiver; null when it has not told its name.</param>
+    public byte[] EncodeFor(string? node) => new FrameSender(
+        options.Node, holders.HistoryId, own.Open().Mark, node is null ? default : _marks.Of(node), Lineage)
+        .EncodeBehind(gossip.Encoded);
+
+    /// <summary>Takes what <see cref="EncodeFor"/> wrote on another node.</summary>
+    /// <returns>The sender, for <see cref="Remember"/>; null for a node before 0.4.0.</returns>
+    /// <exception cref="InvalidDataException">The frame must not count.</exception>
+    public async ValueTask<FrameSender?> HearAsync(ReadOnlyMemory<byte> encoded)
+    {
+        var (facts, sender) = Read(encoded.Span);
+        if (sender is not null && sender.History != holders.HistoryId)
+        {
+            throw new InvalidDataException($"{sender.Node} knows another history of the cluster than this node");
+        }
+
+        LearnLineage(sender);
+        if (gossip.FormerHistory is not null)
+        {
+            throw new InvalidDataException("this node has yet to sort out its replicas of a former history");
+        }
+
+        if (gossip.HasMissedDeletes(facts))
+        {
+            own.FailAsSetBack("was set back to an older state, and could bring deleted rows back");
+        }
+
+        var copy = own.Open();
+        if (sender is not null && copy.Lacks(sender.Yours))
+        {
+            var isFirst = await copy.RenewAsync(sender.Yours.Disk).ConfigureAwait(false);
+            layouts.Reset();
+            if (isFirst)
+            {
+                LogSetBack(logger, sender.Node);
+            }
+        }
+
+        gossip.Hear(facts);
+        return sender;
+    }
+
+    /// <summary>Remembers a sender's mark. The sender must be told the former one first.</summary>
+    public void Remember(FrameSender? sender)
+    {
+        if (sender is not null)
+        {
+            _marks.Raise(sender.Node, sender.Own);
+        }
+    }
+
+    /// <summary>Writes the other members' marks to the disk.</summary>
+    public Task KeepAsync() => _marks.KeepAsync(gossip.Members);
+
+    /// <summary>The last revision that a history has in common with the cluster's.</summary>
+    public long SharedWith(ulong history) =>
+        history == holders.HistoryId ? long.MaxValue : Lineage?.SharedWith(history) ?? 0;
+
+    /// <summary>Takes a folder of a former history over, without the tables that the cluster does not share.</summary>
+    /// <returns>Whether the folder is of this history now.</returns>
+    public async Task<bool> AdoptAsync()
+    {
+        if (gossip.FormerHistory is not { } former)
+        {
+            return true;
+        }
+
+        if (FindFork(former) is not { } fork)
+        {
+            return false;
+        }
+
+        var copy = own.Open();
+        if (former != holders.HistoryId)
+        {
+            await own.DropAfterAsync(fork).ConfigureAwait(false);
+            await copy.ForgetDropsAsync().ConfigureAwait(false);
+            layouts.Reset();
+        }
+
+        gossip.Adopt(keepsFacts: copy.Tables.States.Count > 0);
+        await gossip.KeepAsync().ConfigureAwait(false);
+        return true;
+    }
+
+    /// <returns>Null while this node can't tell.</returns>
+    private long? FindFork(ulong former)
+    {
+        if (former == holders.HistoryId || Lineage is not null)
+        {
+            return SharedWith(former);
+        }
+
+        if (options.Epoch == 1)
+        {
+            // A node whose log is empty shows the plain id of the cluster until it has the first configuration.
+            return holders.HistoryId != options.ClusterId || tables.Leaderless.Count > 0 ? 0 : null;
+        }
+
+        // A version before 0.4.0 has recovered the cluster, and has noted no fork.
+        return _hasMetOlderNode || gossip.Holders.Others.All(_withoutLineage.ContainsKey) ? long.MaxValue : null;
+    }
+
+    private (CopyFacts Facts, FrameSender? Sender) Read(ReadOnlySpan<byte> encoded)
+    {
+        var (facts, same) = gossip.Current;
+        if (!encoded.StartsWith(same))
+        {
+            facts = CopyFacts.Read(encoded, options.Node);
+            same = facts.Encode();
+        }
+
+        return (facts, FrameSender.Read(encoded[Math.Min(same.Length, encoded.Length)..]));
+    }
+
+    private void LearnLineage(FrameSender? sender)
+    {
+        if (options.Epoch == 1 || Lineage is not null)
+        {
+            return;
+        }
+
+        if (sender is null)
+        {
+            _hasMetOlderNode = true;
+        }
+        else if (sender.Lineage is { } told)
+        {
+            lock (_gate)
+            {
+                own.Keep(told);
+                _lineage = told;
+            }
+        }
+        else
+        {
+            _withoutLineage[sender.Node] = true;
+        }
+    }
+
+    [LoggerMessage(1921, LogLevel.Warning,
+        "this node's folder of the tables without a leader was set back: it lacks writes of which {Node} knows. It "
+        + "keeps its rows, and counts for no read until the others have filled it")]
+    private static partial void LogSetBack(ILogger logger, string node);
+}

@@ -1,0 +1,97 @@
+using System.Text;
+using RaftCluster.Node.Leaderless;
+using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Versions;
+
+namespace RaftCluster.Tests.Node.Leaderless;
+
+/// <summary>A write that is sent again replaces no write that followed its first attempt.</summary>
+public sealed class RepeatedWriteTests
+{
+    private const string Mine = """{"n":1}""";
+    private const string Theirs = """{"n":2}""";
+
+    /// <summary>The first attempt began an hour ago, so every write of a test has followed it.</summary>
+    private static readonly Repetition _again = Repetition.Parse("true; age=3600000");
+
+    [Theory]
+    [InlineData("newest", Mine, Theirs)]
+    [InlineData("newest", Mine, null)]
+    [InlineData("newest", null, Theirs)]
+    [InlineData("record", null, Theirs)]
+    [InlineData("record", Mine, null)]
+    [InlineData("merge", Mine, Theirs)]
+    [InlineData("merge", null, Theirs)]
+    public async Task Repeat_undoes_no_later_write(string rule, string? mine, string? theirs)
+    {
+        await using var copies = TestCopies.Start(3, $$"""{"key":"given","leaderless":{},"conflicts":"{{rule}}"}""");
+        await copies[1].WriteAsync("k", Write(mine));
+        await copies[2].WriteAsync("k", Write(theirs));
+
+        Assert.IsType<RowOutcome.NotRepeated>(await copies[3].WriteAsync("k", Write(mine, _again)));
+        Assert.Equal(theirs, await copies[1].ValueAsync("k"));
+    }
+
+    [Fact]
+    public async Task Repeat_passes_if_the_row_is_missing_older_or_as_it_wants_it()
+    {
+        await using var copies = TestCopies.Start(1);
+        Assert.IsType<RowOutcome.Written>(await copies[1].WriteAsync("k", Write(Mine, _again)));
+        await copies[1].PutAsync("k", Mine);
+        Assert.IsType<RowOutcome.Written>(await copies[1].WriteAsync("k", Write(Mine, _again)));
+
+        copies[1].Time.Ahead = TimeSpan.FromHours(2);
+        Assert.IsType<RowOutcome.Written>(await copies[1].WriteAsync("k", Write(Theirs, _again)));
+        Assert.Equal(Theirs, await copies[1].ValueAsync("k"));
+    }
+
+    [Fact]
+    public async Task Repeat_loses_to_a_later_write_that_its_node_has_not_seen()
+    {
+        await using var copies = TestCopies.Start(2);
+        copies[2].IsAway = true;
+        await copies[1].PutAsync("k", Theirs, new RowOptions(W: 1));
+        await copies[2].WriteAsync("k", Write(Mine, _again), new RowOptions(W: 1));
+        copies[2].IsAway = false;
+
+        Assert.Equal(Theirs, await copies[1].ValueAsync("k"));
+    }
+
+    [Fact]
+    public async Task Write_of_a_page_passes_only_over_the_revision_that_it_read()
+    {
+        await using var copies = TestCopies.Start(1);
+        var read = Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("k", "{}")).Row.Revision;
+        var write = Write(Mine, Repetition.Parse($"maybe; revision={read}"));
+        Assert.IsType<RowOutcome.Written>(await copies[1].WriteAsync("k", write));
+        await copies[1].PutAsync("k", Theirs);
+
+        Assert.IsType<RowOutcome.NotRepeated>(await copies[1].WriteAsync("k", write));
+    }
+
+    [Fact]
+    public async Task Attempt_that_its_client_has_given_up_writes_nothing()
+    {
+        await using var copies = TestCopies.Start(1);
+        await copies[1].WriteAsync("k", Write(Mine) with { Abandoned = new CancellationToken(canceled: true) });
+
+        Assert.Null(await copies[1].ValueAsync("k"));
+    }
+
+    [Fact]
+    public async Task Row_with_as_many_writers_as_it_may_have_can_be_deleted()
+    {
+        await using var cluster = await TestPlacement.StartAsync(1, 1, n: 1, conflicts: "record");
+        var seen = Seen.Of([.. Enumerable.Range(1, CopyRecord.MaxOrigins).Select(origin => ((ulong)origin, 1L))]);
+        var value = new CopyValue(1, 1, 0, "{}"u8.ToArray());
+        var version = new RowVersion(Stamp.At(1, 1), IsDelete: false, value.Encode());
+        await cluster.PlantAsync(cluster[1], "k", CopyRecord.Encode(RowVersions.Of(seen, [version])));
+
+        Assert.IsType<RowOutcome.TooManyWriters>(await cluster[1].PutAsync("k", Mine));
+        Assert.IsType<RowOutcome.Removed>(await cluster[1].DeleteAsync("k"));
+    }
+
+    private static WantedWrite Write(string? value, Repetition? repetition = null) => value is null
+        ? new WantedWrite { Repetition = repetition }
+        : new WantedWrite { Value = Encoding.UTF8.GetBytes(value), Repetition = repetition };
+}
