@@ -85,7 +85,7 @@ public sealed class SiteCatalog
         force,
         cancellation);
 
-    /// <summary>Lets a table join that of the other sites, although the link waits for an operator's decision.</summary>
+    /// <summary>Lets a table join that of the other sites, although the link waits for a decision.</summary>
     /// <remarks>Rows from an earlier sharing then merge, also those that another site has deleted since.</remarks>
     /// <param name="table">The table.</param>
     /// <param name="cancellation">Gives up.</param>

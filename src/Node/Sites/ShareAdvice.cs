@@ -33,8 +33,8 @@ internal static class ShareAdvice
     public static string OfOldRows(string table, bool hasSums)
     {
         var refill = $"To fill {table} anew, save its rows with 'raftctl row list {table} --json', and run 'raftctl "
-            + $"table unshare {table}' and 'raftctl table drop {table}' here. To keep the rows here instead, do that at "
-            + "the other sites";
+            + $"table unshare {table}' and 'raftctl table drop {table}' here. To keep the rows here instead, do that "
+            + "at the other sites";
         return hasSums
             ? $"the table {table} here has rows from an earlier sharing, whose sums would count twice. {refill}"
             : $"the table {table} here has rows from an earlier sharing, and rows that were deleted since would come "
@@ -73,8 +73,8 @@ internal static class ShareAdvice
     /// <summary>Only the operator knows which table has the rows that count. The later one can be empty.</summary>
     private static string Choice(string table) =>
         $"Look at the rows of both, and choose the table that stays. At the sites of the other one, run 'raftctl table "
-        + $"unshare {table}', and then drop it or share it again. The owner of the table that stays may have to add "
-        + "those sites again";
+        + $"unshare {table}', and then drop it, or share and join it again. The owner of the table that stays may "
+        + "have to add those sites again";
 
     private static string Remedy(string table, TableDefinition theirs, string teller)
     {

@@ -85,7 +85,7 @@ internal sealed class TableAdmission(LocalSite local)
     {
         var sharing = StoredDefinition.Read(Encoding.UTF8.GetBytes(told.Definition)).Sharing;
         var other = TableLineage.Of(told.Lineage, sharing);
-        if (other.IsSameTable(meeting.There) || meeting.Here.WasPartOf(other))
+        if (other.IsSameTable(meeting.There) || meeting.Here.HasLeft(other, told.Follows))
         {
             return false;
         }

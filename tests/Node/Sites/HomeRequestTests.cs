@@ -219,6 +219,7 @@ public sealed class HomeRequestTests
         await us.WriteAsync("DELETE", "/v1/sites/eu");
         await LinkAsync(eu, us);
         await SaysAsync(eu, us, "raftctl table join t");
+        Assert.Equal("conflict", (await eu.SendAsync("PUT", "/v1/sites/eu", """{"join":"mistyped"}""")).Code);
         await eu.WriteAsync("PUT", "/v1/sites/eu", """{"join":"t"}""");
         await UntilAsync(async () => (await eu.GetAsync(Table)).Status == 200);
         Assert.Equal("not-home", (await eu.SendAsync("PUT", Row, "{}", "If-None-Match: *", "Raft-Wait: 1s")).Code);

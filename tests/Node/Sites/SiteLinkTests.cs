@@ -151,6 +151,7 @@ public sealed class SiteLinkTests
         await eu.WriteAsync("PUT", Table, """{"sites":["eu","us"],"conflicts":"record"}""");
         await us.WaitsAsync("definition", "the table t here is not shared");
         await us.WriteAsync("PUT", Table, """{"sites":["us","eu"],"conflicts":"record"}""");
+        await us.WriteAsync("PUT", "/v1/sites/us", """{"join":"t"}""");
         await UntilAsync(async () => (await us.ConflictsAsync()).Length == 3);
         Assert.Equal(["""lost eu {"n":1}""", """open eu {"n":3}""", """open us {"n":2}"""], (await us.ConflictsAsync()).Order(StringComparer.Ordinal));
     }

@@ -142,13 +142,16 @@ public sealed class SiteRepairTests
         await ShareAsync(Two, eu, us);
         await eu.SetAsync("k?ttl=1h", "{}");
         await us.SeesAsync("k", "{}");
-        // Version 0.2.0 stored the record so.
+        // Version 0.2.0 stored the record so, and the row on no lease.
         var stored = Assert.Single(us.RowsOf(SystemTables.Versions));
         var without = SharedRecord.Read(stored.Value) with { Expiries = Expiries.None };
-        await ProposeAsync(us, new Operation.Put(SystemTables.Versions, stored.Key, without.ToArray(), null));
+        await ProposeAsync(
+            us,
+            new Operation.Put("t", Bytes("k"), Bytes("{}"), "application/json"),
+            new Operation.Put(SystemTables.Versions, stored.Key, without.ToArray(), null));
 
         Assert.Equal((0, "eu: the rows are the same; compared 1, repaired 0 here and 0 there"), await CompareAsync(us));
-        Assert.False(SharedRecord.Read(us.RowsOf(SystemTables.Versions)[0].Value).Expiries.IsEmpty);
+        Assert.NotEqual(0, Assert.Single(us.RowsOf()).Lease);
     }
 
     [Theory]

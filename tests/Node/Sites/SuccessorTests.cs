@@ -42,6 +42,7 @@ public sealed class SuccessorTests
         var backup = await BackUpAndDropAsync(eu, isRestored: true, hadCopied: true, andMakeAnew: false);
 
         await using var us = await SetBackAsync(backup);
+        await us.WriteAsync("PUT", "/v1/sites/us", """{"own":true}""");
         await eu.WriteAsync("PUT", "/v1/sites/us", UrlsOf(us));
         await eu.WaitsAsync("definition", "this site has stopped sharing");
         await LinkAsync(eu, us);

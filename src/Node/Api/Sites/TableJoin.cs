@@ -27,12 +27,15 @@ internal sealed class TableJoin(string site, string table) : Write
             return Refuse($"{table} is not shared: run 'raftctl table share' first");
         }
 
-        if (own.Rules is null || !lineage.IsNew)
+        // A mistyped name must not leave a permission for a later table.
+        var isKnown = found is not null
+            || request.Node.Sites!.Survey(rows).Exists(other => other.Link.Told.Any(told => told.Name == table));
+        if (own.Rules is null || !lineage.IsNew || !isKnown)
         {
             return Refuse($"{table} does not wait to join another site's table");
         }
 
-        if (found is not null && MergeDefinition.HasSums(found.Definition) && !lineage.Left.IsEmpty
+        if (found is not null && MergeDefinition.HasSums(found.Definition)
             && TableAdmission.HasOldRows(rows, table, found.Definition.Sharing))
         {
             return Refuse(ShareAdvice.OfOldRows(table, hasSums: true));
