@@ -176,7 +176,7 @@ public sealed class SlipTests : IAsyncLifetime
     {
         var (code, _, error) = await RunAsync($"table create t -c a:string={word}");
 
-        Assert.Equal(said is null ? ExitCodes.Ok : ExitCodes.Refused, code);
+        Assert.Equal(ExitCodes.Ok, code);
         Assert.Contains(said ?? "", error, StringComparison.Ordinal);
     }
 

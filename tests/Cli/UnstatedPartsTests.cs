@@ -11,11 +11,13 @@ public sealed class UnstatedPartsTests
         """;
 
     [Theory]
-    [InlineData("-c n:number", "\"w\":1,\"r\":1,\"sloppy\":true")]
-    [InlineData("--leaderless", "\"w\":1,\"r\":1,\"sloppy\":true")]
-    [InlineData("--leaderless w=2", "\"w\":2,\"r\":1,\"sloppy\":true")]
-    [InlineData("--leaderless w=majority,sloppy=false", "\"r\":1")]
-    public async Task Merge_rules_quorums_and_unknown_members_stay(string stated, string terms)
+    [InlineData("-c n:number", "\"w\":1,\"r\":1,\"sloppy\":true,", "")]
+    [InlineData("--leaderless", "", "")]
+    [InlineData("--leaderless w=2,r=2", "\"w\":2,\"r\":2,", "")]
+    [InlineData("--leaderless w=2,r=2,sloppy", "\"w\":2,\"r\":2,\"sloppy\":true,", "")]
+    [InlineData("--leaderless w=2", "\"w\":2,\"r\":1,\"sloppy\":true,", "keeps r=1, sloppy.")]
+    [InlineData("--leaderless w=majority,sloppy=false", "\"r\":1,", "keeps r=1.")]
+    public async Task Stated_quorums_count_and_the_rest_stays(string stated, string terms, string warning)
     {
         await using var node = await FakeNode.StartAsync();
         _ = node
@@ -27,7 +29,8 @@ public sealed class UnstatedPartsTests
             ExitCodes.Ok, await prompt.RunAsync(["table", "create", "t", "--or-change", .. stated.Split(' ')]));
 
         Assert.Equal(
-            $$"""{"columns":[{"name":"n","type":"number","nullable":false,"merge":"sum","later":1}],"leaderless":{{{terms}},"later":2},"conflicts":"merge","later":3}""",
+            $$"""{"columns":[{"name":"n","type":"number","nullable":false,"merge":"sum","later":1}],"leaderless":{{{terms}}"later":2},"conflicts":"merge","later":3}""",
             Encoding.UTF8.GetString(node.Requests.Last().Body));
+        Assert.Contains(warning, prompt.Error, StringComparison.Ordinal);
     }
 }

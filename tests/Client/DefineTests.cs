@@ -1,10 +1,11 @@
 using System.Text;
+using System.Text.Json.Nodes;
 using RaftCluster.Client;
 using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Client;
 
-/// <summary>A service's definition takes nothing from a table.</summary>
+/// <summary>A service's definition applies what it states, and takes nothing else from a table.</summary>
 public sealed class DefineTests
 {
     private const string Shared =
@@ -16,7 +17,7 @@ public sealed class DefineTests
 
     [Theory]
     [InlineData(Shared, "{}", null)]
-    [InlineData(Shared, """{"maxRows":10,"sites":["eu"],"later":{"a":2}}""", null)]
+    [InlineData(Shared, """{"maxRows":10,"sites":["eu"],"later":{"a":1}}""", null)]
     [InlineData(Shared, """{"maxRows":2000,"maxBytes":5,"sites":["us","eu"]}""",
         """{"key":"given","maxRows":2000,"sites":["ap","eu","us"],"conflicts":"record","later":{"a":1},"maxBytes":5}""")]
     [InlineData("""{"key":"given","leaderless":{}}""", """{"leaderless":{"w":1,"sloppy":true,"ttl":"5s"}}""", null)]
@@ -25,11 +26,42 @@ public sealed class DefineTests
     [InlineData(Sloppy, """{"leaderless":{"w":2,"sloppy":false}}""", null)]
     [InlineData("""{"key":"given","leaderless":{"r":1}}""", """{"leaderless":{"w":2,"n":2}}""", null)]
     [InlineData("""{"columns":[{"name":"a","type":"any"}],"key":"given"}""", "{}", null)]
-    public void Definition_only_adds_to_what_the_table_has(string found, string wanted, string? merged) => Assert.Equal(
-        merged,
-        DefinitionMerge.Of(
-            DefinitionMerge.Read(Encoding.UTF8.GetBytes(found))!, DefinitionMerge.Read(Encoding.UTF8.GetBytes(wanted))!)
-            ?.ToJsonString());
+    public void Ensuring_only_adds_to_what_the_table_has(string found, string wanted, string? merged) =>
+        Assert.Equal(merged, DefinitionMerge.Of(Read(found), Read(wanted), onlyAdds: true)?.ToJsonString());
+
+    [Theory]
+    [InlineData("{}", """{"w":1,"r":1,"sloppy":true,"ttl":"30m"}""", "w r sloppy ttl")]
+    [InlineData("""{"w":2,"r":2}""", """{"w":2,"r":2,"ttl":"30m"}""", "ttl")]
+    [InlineData("""{"w":2}""", """{"w":2,"r":1,"sloppy":true,"ttl":"30m"}""", "r sloppy ttl")]
+    [InlineData("""{"w":"majority","sloppy":false,"ttl":"5s"}""", """{"r":1,"ttl":"5s"}""", "r")]
+    [InlineData("""{"w":1,"r":1,"sloppy":true,"ttl":"1800s"}""", """{"w":1,"r":1,"sloppy":true,"ttl":"30m"}""", "")]
+    public void Stated_terms_are_applied_and_the_others_reported(string stated, string terms, string kept)
+    {
+        var found = Read("""{"key":"given","leaderless":{"w":1,"r":1,"sloppy":true,"ttl":"30m"}}""");
+        var wanted = Read($$"""{"leaderless":{{stated}} }""");
+
+        var table = DefinitionMerge.Of(found, wanted, onlyAdds: false) ?? found;
+
+        Assert.True(JsonNode.DeepEquals(Read(terms), table["leaderless"]), table.ToJsonString());
+        Assert.Equal(kept, string.Join(' ', DefinitionMerge.Kept(table, wanted).Select(name => name.Split('.')[1])));
+    }
+
+    [Fact]
+    public async Task Lower_quota_is_applied_by_Define_and_reported_by_Ensure()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        using var client = new RaftClusterClient(node.Self.Url);
+        _ = await client.Tables.DefineAsync("t", new TableDefinition { MaxRows = 100 }, cancellation: Cancellation);
+        var lower = new TableDefinition { MaxRows = 1 };
+
+        var ensured = await client.Tables.EnsureAsync("t", lower, Cancellation);
+        Assert.Equal(["maxRows"], Assert.IsType<DefineResult.Defined>(ensured).Kept);
+        Assert.Equal(100, (await client.Tables.GetAsync("t", cancellation: Cancellation))!.MaxRows);
+
+        var defined = await client.Tables.DefineAsync("t", lower, cancellation: Cancellation);
+        Assert.Empty(Assert.IsType<DefineResult.Defined>(defined).Kept);
+        Assert.Equal(1, (await client.Tables.GetAsync("t", cancellation: Cancellation))!.MaxRows);
+    }
 
     [Theory]
     [InlineData("orders")]
@@ -50,4 +82,6 @@ public sealed class DefineTests
         Assert.Equal((1000L, 4096L), (found.MaxRows, found.MaxBytes));
         Assert.Null(found.OtherMembers);
     }
+
+    private static JsonObject Read(string json) => DefinitionMerge.Read(Encoding.UTF8.GetBytes(json))!;
 }

@@ -106,7 +106,7 @@ public sealed partial class TableTests : IDisposable
     [Theory]
     [InlineData("""{"columns":[{"name":"a","type":"string"}]}""", null)]
     [InlineData("""{"columns":[{"name":"b","type":"any","nullable":true,"default":2},{"name":"a","type":"string"}],"maxRows":5}""",
-        """{"name":"t","columns":[{"name":"a","type":"string","nullable":false},{"name":"b","type":"any","nullable":true,"default":2}],"key":"given","maxRows":9}""")]
+        """{"name":"t","columns":[{"name":"a","type":"string","nullable":false},{"name":"b","type":"any","nullable":true,"default":2}],"key":"given","maxRows":5}""")]
     [InlineData("""{"columns":[{"name":"b","type":"number","default":2},{"name":"c","type":"object","nullable":true}],"maxRows":5}""",
         """{"name":"t","columns":[{"name":"a","type":"string","nullable":false},{"name":"b","type":"number","nullable":true,"default":1},{"name":"c","type":"object","nullable":true}],"key":"given","maxRows":9}""")]
     [InlineData("""{"columns":[{"name":"a","type":"number"},{"name":"b","type":"number"}],"key":"revision"}""",
@@ -116,7 +116,8 @@ public sealed partial class TableTests : IDisposable
         const string found = """{"name":"t","columns":[{"name":"a","type":"string","nullable":false},{"name":"b","type":"number","nullable":true,"default":1}],"key":"given","maxRows":9}""";
 
         Assert.Equal(merged, DefinitionMerge.Of(
-            DefinitionMerge.Read(System.Text.Encoding.UTF8.GetBytes(found))!, DefinitionMerge.Read(System.Text.Encoding.UTF8.GetBytes(wanted))!)?.ToJsonString());
+            DefinitionMerge.Read(System.Text.Encoding.UTF8.GetBytes(found))!, DefinitionMerge.Read(System.Text.Encoding.UTF8.GetBytes(wanted))!,
+            onlyAdds: false)?.ToJsonString());
     }
 
     [Fact]

@@ -1,7 +1,8 @@
 using System.Globalization;
 using System.Reflection;
 using System.Runtime.CompilerServices;
-using RaftCluster.Client;
+using System.Runtime.Loader;
+using System.Text.Json.Nodes;
 using RaftCluster.Tests.Architecture;
 
 namespace RaftCluster.Tests.Compatibility;
@@ -13,15 +14,46 @@ public sealed class ClientSurfaceTests
         BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.Instance | BindingFlags.Static | BindingFlags.DeclaredOnly;
 
     [Theory]
-    [InlineData("0.1.0")]
-    [InlineData("0.2.0")]
-    public void Every_public_type_and_member_of_a_release_is_there(string version)
-    {
-        var released = File.ReadAllLines(Path.Combine(Repository.Root, "tests/Compatibility", version, "client.txt"));
-        var present = typeof(RaftClusterClient).Assembly.GetExportedTypes().SelectMany(type => Shape(type).Concat(Members(type)));
+    [InlineData("0.1.0", "client", "RaftCluster.Client")]
+    [InlineData("0.2.0", "client", "RaftCluster.Client")]
+    [InlineData("0.3.0", "client", "RaftCluster.Client")]
+    [InlineData("0.3.0", "RaftCluster.Replica")]
+    [InlineData("0.3.0", "RaftCluster.Extensions.Caching")]
+    [InlineData("0.3.0", "RaftCluster.Extensions.Configuration")]
+    [InlineData("0.3.0", "DistributedLock.RaftCluster")]
+    [InlineData("0.3.0", "RaftCluster.Testing")]
+    public void Every_public_type_and_member_of_a_release_is_there(string version, string file, string? assembly = null) =>
+        Assert.Empty(Missing(version, file, Assembly.Load(assembly ?? file)));
 
+    [Fact]
+    public void Every_public_member_of_the_Aspire_package_is_there()
+    {
+        const string Package = "RaftCluster.Aspire.Hosting";
+        var project = Path.Combine(Repository.Root, "src/Integrations/Aspire");
+        var built = Path.Combine(project, $"bin/Release/net10.0/{Package}.dll");
+        Assert.SkipUnless(File.Exists(built), "The solution is not built in Release.");
+
+        // The tests do not reference Aspire's many packages, so those are found where the project has restored them.
+        var assets = JsonNode.Parse(File.ReadAllText(Path.Combine(project, "obj/project.assets.json")))!;
+        var libraries = (
+            from folder in assets["packageFolders"]!.AsObject()
+            from library in assets["targets"]![0]!.AsObject()
+            from asset in library.Value!["runtime"]?.AsObject() ?? []
+            select Path.Combine(folder.Key, library.Key.ToLowerInvariant(), asset.Key)).Where(File.Exists).ToList();
+        var context = new AssemblyLoadContext(Package);
+        context.Resolving += (_, name) =>
+            libraries.Find(path => Path.GetFileNameWithoutExtension(path) == name.Name) is { } path
+                ? context.LoadFromAssemblyPath(path)
+                : null;
+
+        Assert.Empty(Missing("0.3.0", Package, context.LoadFromAssemblyPath(built)));
+    }
+
+    private static IEnumerable<string> Missing(string version, string file, Assembly assembly)
+    {
+        var released = File.ReadAllLines(Path.Combine(Repository.Root, "tests/Compatibility", version, $"{file}.txt"));
         Assert.NotEmpty(released);
-        Assert.Empty(released.Except(present));
+        return released.Except(assembly.GetExportedTypes().SelectMany(type => Shape(type).Concat(Members(type))));
     }
 
     private static IEnumerable<string> Shape(Type type)
@@ -51,9 +83,10 @@ public sealed class ClientSurfaceTests
             yield return $"{name} is a {Name(implemented)}";
         }
 
-        if (type.IsInterface)
+        if (type.IsAbstract)
         {
-            yield return $"{name} has no more to be implemented than {type.GetMethods().Count(one => one.IsAbstract)} members";
+            var toImplement = type.GetMethods(Declared).Count(one => one.IsAbstract);
+            yield return $"{name} has no more to be implemented than {toImplement} members";
         }
     }
 
@@ -76,6 +109,10 @@ public sealed class ClientSurfaceTests
             var generic = method.IsGenericMethodDefinition ? $"<{string.Join(", ", method.GetGenericArguments().Select(Name))}>" : "";
             var init = method.ReturnParameter.GetRequiredCustomModifiers().Contains(typeof(IsExternalInit)) ? " (init)" : "";
             yield return $"{Modifiers(method)}{name}.{method.Name}{generic}({Parameters(method)}): {Name(method.ReturnType)}{init}";
+            if (!type.IsSealed && method is { IsVirtual: true, IsFinal: false })
+            {
+                yield return $"{name}.{method.Name}{generic}({Parameters(method)}) may be overridden";
+            }
         }
 
         // A property that becomes required breaks every program that leaves it out.

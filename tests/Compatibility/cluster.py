@@ -7,12 +7,16 @@ import time
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-RELEASES = {version: HERE / version for version in ("0.1.0", "0.2.0")}
+RELEASES = {version: HERE / version for version in ("0.1.0", "0.2.0", "0.3.0")}
 ADMIN_TOKEN = "compat-admin-token-0123456789"
 # The stored nodes of 0.1.0 know each other by these HTTP and peer ports of 127.0.0.1. The other clusters use them in turn.
 PORTS = [(24810 + number, 24820 + number) for number in range(1, 5)]
 # Those of 0.2.0: three nodes of the site eu, and one of the site us.
 PORTS_OF_SITES = {name: (24850 + number, 24860 + number) for number, name in enumerate(["e1", "e2", "e3", "u1"], 1)}
+# Those of 0.3.0: three voters and two learners of the site eu, one node of the site us, and the webhooks' receiver.
+PORTS_WITH_LEARNERS = {
+    name: (24870 + number, 24880 + number) for number, name in enumerate(["e1", "e2", "e3", "e4", "e5", "u1"], 1)}
+WEBHOOK_PORT = 24890
 # Seconds. Only a check that fails waits so long.
 TIMEOUT = 180
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("RAFT_", "OTEL_"))}
@@ -33,21 +37,38 @@ class Programs:
     """The two programs of a build or of a package."""
 
     def __init__(self, folder):
+        self.folder = folder
         self.raftctl = folder / "raftctl"
         self.node = (folder / "node" if (folder / "node").is_dir() else folder) / "raftcluster-node"
 
 
-def run(*command):
-    return subprocess.run(command, env=ENVIRONMENT | {"COLUMNS": "1000"}, stdin=subprocess.DEVNULL,
-                          capture_output=True, encoding="utf-8", timeout=TIMEOUT)
+class Transport:
+    """How the checks reach their nodes: in clear, or by TLS once `context` is set."""
+    context = None
+
+    @classmethod
+    def url(cls, port):
+        return f"{'https' if cls.context else 'http'}://127.0.0.1:{port}"
+
+    @classmethod
+    def connect(cls, port):
+        if cls.context:
+            return http.client.HTTPSConnection("127.0.0.1", port, timeout=TIMEOUT, context=cls.context)
+        return http.client.HTTPConnection("127.0.0.1", port, timeout=TIMEOUT)
+
+
+def run(*command, environment=None, folder=None):
+    return subprocess.run(command, env=ENVIRONMENT | {"COLUMNS": "1000"} | (environment or {}), cwd=folder,
+                          stdin=subprocess.DEVNULL, capture_output=True, encoding="utf-8", timeout=TIMEOUT)
 
 
 def addresses(ports):
-    return ["--http", f"http://127.0.0.1:{ports[0]}", "--peer", f"127.0.0.1:{ports[1]}"]
+    return ["--http", Transport.url(ports[0]), "--peer", f"127.0.0.1:{ports[1]}"]
 
 
 def members(size):
-    return ",".join(f"n{number}=http://127.0.0.1:{http}/127.0.0.1:{peer}" for number, (http, peer) in enumerate(PORTS[:size], 1))
+    return ",".join(f"n{number}={Transport.url(http)}/127.0.0.1:{peer}"
+                    for number, (http, peer) in enumerate(PORTS[:size], 1))
 
 
 class Cluster:
@@ -112,9 +133,10 @@ class Cluster:
 
 def ask(port, method, path, body=None, headers=None):
     """Returns the status, headers and body of the answer."""
-    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=TIMEOUT)
+    connection = Transport.connect(port)
+    headers = {"Authorization": f"Bearer {ADMIN_TOKEN}"} | (headers or {})
     try:
-        connection.request(method, path, body, {"Authorization": f"Bearer {ADMIN_TOKEN}"} | (headers or {}))
+        connection.request(method, path, body, {name: value for name, value in headers.items() if value})
         answer = connection.getresponse()
         return answer.status, answer.headers, answer.read()
     finally:

@@ -4,7 +4,7 @@ import json
 
 def promises(document):
     """Returns a line for each thing that a program can send or find in an answer."""
-    lines = set()
+    lines, kinds = set(), {}
 
     def resolved(node):
         while isinstance(node, dict) and "$ref" in node:
@@ -27,6 +27,8 @@ def promises(document):
         for kind in schema["type"] if isinstance(schema.get("type"), list) else [schema.get("type")]:
             if kind and (asked or kind != "null"):
                 lines.add(f"{path}: {kind}")
+                if not asked:
+                    kinds.setdefault(path, set()).add(kind)
         for value in schema.get("enum", [schema["const"]] if "const" in schema else []):
             lines.add(f"{path} = {json.dumps(value)}")
         for part in [*schema.get("allOf", []), *schema.get("anyOf", []), *schema.get("oneOf", [])]:
@@ -72,4 +74,5 @@ def promises(document):
     for name in ("Problem", "ProblemType"):
         if name in document["components"]["schemas"]:
             members(document["components"]["schemas"][name], name, False, frozenset())
-    return lines
+    # A member of an answer that gets one more type breaks whoever reads it into the old one.
+    return lines | {f"{path} is nothing but {' or '.join(sorted(found))}" for path, found in kinds.items()}

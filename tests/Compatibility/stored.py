@@ -88,7 +88,7 @@ def check_backups(programs, folder):
 
 
 def unpack(archive, folder):
-    subprocess.run(["tar", "--no-same-owner", "-xzf", archive, "-C", folder], check=True, capture_output=True)
+    subprocess.run(["tar", "--no-same-owner", "-xf", archive, "-C", folder], check=True, capture_output=True)
 
 
 def quote(text):
@@ -164,7 +164,7 @@ def differences(path, expected, actual):
             yield from differences(f"{path}[{index}]", *pair)
     else:
         # The record has long texts as their hashes.
-        if isinstance(actual, str) and len(actual) > 1000:
+        if isinstance(actual, str) and len(actual) > 1000 and actual != expected:
             actual = "sha256:" + hashlib.sha256(actual.encode()).hexdigest()
         if expected != actual or type(expected) is not type(actual):
             yield f"{path} is {json.dumps(actual)[:200]} instead of {json.dumps(expected)[:200]}"

@@ -1,13 +1,16 @@
 """Looks for the releases' commands, options, exit codes, routes and metrics. A newer version may have more of each."""
 import contextlib
+import json
 import re
 import socket
 
 import openapi
-from cluster import PORTS, RELEASES, Cluster, Failed, addresses, ask, get, run, wait
+from cluster import ADMIN_TOKEN, PORTS, RELEASES, Cluster, Failed, Transport, addresses, ask, get, run, wait
+from editor import Editor
 
 # Some series appear with the first request of their kind.
 REQUESTS = [
+    ("PUT", "/v1/subscriptions/s", b'{"prefix":"a"}'),
     ("PUT", "/v1/kv/a", b"1"),
     ("GET", "/v1/kv/a", None),
     ("GET", "/v1/kv/a?consistency=local", None),
@@ -18,6 +21,16 @@ REQUESTS = [
     ("PUT", "/v1/tables/t", b'{"columns":[{"name":"x","type":"number"}]}'),
     ("PUT", "/v1/tables/t/rows/1", b'{"x":1}'),
     ("GET", "/v1/snapshot", None),
+    ("POST", "/v1/subscriptions/s/take?worker=w", None),
+    ("PUT", "/v1/tables/shared", b'{"sites":["eu","us"]}'),
+    ("PUT", "/v1/tables/shared/rows/1", b"{}"),
+    ("PUT", "/v1/tables/placed", b'{"leaderless":{"n":2,"partitions":4}}'),
+    ("PUT", "/v1/tables/placed/rows/1", b"{}"),
+    ("PUT", "/v1/tables/copied", b'{"leaderless":{}}'),
+    ("PUT", "/v1/tables/copied/rows/1", b"{}"),
+    ("PUT", "/v1/tables/notes", b"{}"),
+    ("POST", "/v3/kv/range", b'{"key":"YQ=="}'),
+    ("POST", "/v1/uploads", b'{"writes":[{"id":"a","rows":[{"table":"t","key":"u","base":null,"value":{"x":1}}]}]}'),
 ]
 
 
@@ -31,11 +44,19 @@ def check_commands(programs, folder):
 def check_api(programs, folder):
     """Yields the lines of the releases that a running cluster lacks."""
     with Cluster(programs, folder) as cluster:
-        cluster.start_without_leader(3, "--backup-folder", folder / "backups")
+        site_tokens = folder / "site-tokens"
+        site_tokens.write_text(f"eu {ADMIN_TOKEN}\nus {ADMIN_TOKEN}\n")
+        options = ["--site-tokens", site_tokens, "--etcd-metrics"]
+        eu = cluster.start_without_leader(3, "--site", "eu", "--backup-folder", folder / "backups", *options).values()
         cluster.elect()
+        us = cluster.start("n4", "--site", "us", *options)
         yield from missing("http", openapi.promises(get(cluster.ports[0], "/openapi.json")))
+        yield from missing("etcd", etcd_paths(cluster.ports[0]))
 
-        for port in cluster.ports:
+        for port, name, other in ((cluster.ports[0], "us", us), (us, "eu", cluster.ports[0])):
+            link = json.dumps({"urls": [Transport.url(other)]})
+            wait("a link", lambda: ask(port, "PUT", f"/v1/sites/{name}", link)[0] < 300)
+        for port in eu:
             for request in REQUESTS:
                 ask(port, *request)
             get(port, "/v1/changes?from=1&wait=30s")
@@ -45,15 +66,29 @@ def check_api(programs, folder):
             seen.update(*map(metrics, cluster.ports))
             return not missing("metrics", seen)
 
-        with contextlib.suppress(Failed):
+        with Editor(cluster.ports[0], "/v1/documents/notes/a") as editor, contextlib.suppress(Failed):
+            editor.texts()
             wait("all metrics", has_all_metrics)
         yield from missing("metrics", seen)
 
 
+def etcd_paths(port):
+    """A body that is no JSON does nothing, and tells whether the path is known."""
+    for line in [line for _, line in released("etcd")]:
+        method, path = line.split()
+        if ask(port, method, path, "no JSON" if method == "POST" else None)[0] not in (404, 405, 501):
+            yield line
+
+
+def released(kind):
+    for version, folder in RELEASES.items():
+        if (file := folder / f"{kind}.txt").exists():
+            yield from ((version, line) for line in file.read_text(encoding="utf-8").splitlines())
+
+
 def missing(kind, present):
     present = set(present)
-    return [f"missing of {version}/{kind}.txt: {line}" for version, folder in RELEASES.items()
-            for line in (folder / f"{kind}.txt").read_text(encoding="utf-8").splitlines() if line not in present]
+    return [f"missing of {version}/{kind}.txt: {line}" for version, line in released(kind) if line not in present]
 
 
 def commands(raftctl, *words):
@@ -77,7 +112,7 @@ def completions(raftctl):
 
 
 def node_options(node):
-    for words in ([], ["log"], ["health"], ["backup"], ["recover"]):
+    for words in ([], ["log"], ["health"], ["backup"], ["recover"], ["openapi"]):
         name, done = " ".join(["raftcluster-node", *words]), run(node, *words, "--help")
         if done.returncode == 0:
             yield name

@@ -43,7 +43,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionKeeper session
 
         if (name == "table.define")
         {
-            // Without it, a node takes some definitions for the way in which 0.2.0 ends a sharing.
+            // Without it, a node of 0.3.0 takes some definitions for the way in which 0.2.0 ends a sharing.
             headers.Add(("User-Agent", "RaftCluster.Client"));
         }
 

@@ -5,11 +5,14 @@ namespace RaftCluster.Client;
 
 /// <summary>
 /// What a program's definition adds to a table that is there. Instances of a service start in any order, so one that was built earlier must
-/// not take back what a newer one has added: its columns, what they may hold, and what they default to. Nor may it take
-/// back what an operator has set: sharing, quotas, quorums, and whatever this client does not know.
+/// not take back what a newer one has added: its columns, what they may hold, and what they default to. Nor does it take
+/// back what it does not mention: sharing, quotas, quorums, and whatever this client does not know.
 /// </summary>
 internal static class DefinitionMerge
 {
+    private static readonly string[] _settings = ["maxRows", "maxBytes", "sites", "home"];
+    private static readonly string[] _terms = ["n", "w", "r", "sloppy", "ttl"];
+
     /// <summary>Reads a definition; null when it is none that can be merged: the node says what is wrong with it.</summary>
     internal static JsonObject? Read(ReadOnlySpan<byte> definition)
     {
@@ -27,8 +30,9 @@ internal static class DefinitionMerge
     /// <summary>The table's definition together with what the wanted one adds.</summary>
     /// <param name="found">The definition as it is.</param>
     /// <param name="wanted">What a program defines at its start.</param>
+    /// <param name="onlyAdds">Whether the table also keeps the settings for which the program has other values.</param>
     /// <returns>Null when nothing is missing.</returns>
-    internal static JsonObject? Of(JsonObject found, JsonObject wanted)
+    internal static JsonObject? Of(JsonObject found, JsonObject wanted, bool onlyAdds)
     {
         var before = (JsonObject)found.DeepClone();
         foreach (var name in TableDefinition.ReportedMembers)
@@ -46,7 +50,7 @@ internal static class DefinitionMerge
             {
                 merged[name] = name == "columns"
                     ? Columns(there, stated!, isOlder)
-                    : Member(name, before[name], value, isOlder).DeepClone();
+                    : Member(name, before[name], value, isOlder, onlyAdds).DeepClone();
             }
         }
 
@@ -68,18 +72,85 @@ internal static class DefinitionMerge
         return merged;
     }
 
+    /// <summary>The settings in which a table differs from the definition that a program has stated.</summary>
+    internal static List<string> Kept(JsonObject table, JsonObject wanted)
+    {
+        var kept = _settings.Where(name => !JsonNode.DeepEquals(table[name], wanted[name])).ToList();
+        if (table["leaderless"] is JsonObject there)
+        {
+            var stated = wanted["leaderless"] as JsonObject ?? [];
+            kept.AddRange(
+                from term in _terms
+                where !JsonNode.DeepEquals(TermOf(there, term), TermOf(stated, term))
+                select $"leaderless.{term}");
+        }
+
+        return kept;
+    }
+
     /// <summary>A member of the definition beside its columns.</summary>
-    private static JsonNode Member(string name, JsonNode? found, JsonNode wanted, bool isOlder) =>
+    private static JsonNode Member(string name, JsonNode? found, JsonNode wanted, bool isOlder, bool onlyAdds) =>
         (name, found, wanted) switch
         {
             (_, null, _) => wanted,
-            // These can't change. The node says so if they differ.
-            ("name" or "key" or "conflicts", _, _) => wanted,
-            ("maxRows" or "maxBytes", _, _) => isOlder || Number(wanted) < Number(found) ? found : wanted,
+            ("maxRows" or "maxBytes", _, _) when isOlder || (onlyAdds && Number(wanted) < Number(found)) => found,
             ("sites", JsonArray there, JsonArray stated) => Sites(there, stated),
-            // Among these is "leaderless": a term that it leaves out has a default, on which its clients count too.
-            _ => found,
+            // The rows' homes may have moved since the program was built.
+            ("home", _, _) => found,
+            ("leaderless", _, _) when onlyAdds => found,
+            ("leaderless", JsonObject there, JsonObject stated) => Leaderless(there, stated),
+            _ => wanted,
         };
+
+    private static JsonObject Leaderless(JsonObject found, JsonObject wanted)
+    {
+        var merged = (JsonObject)found.DeepClone();
+        // A sloppy table acknowledges writes below its quorums, which would undo the quorums that the program asks for.
+        if (wanted["w"] is not null && wanted["r"] is not null)
+        {
+            merged.Remove("sloppy");
+        }
+
+        foreach (var (term, _) in wanted)
+        {
+            if (TermOf(wanted, term) is not { } value)
+            {
+                merged.Remove(term);
+            }
+            else if (!JsonNode.DeepEquals(TermOf(found, term), value))
+            {
+                merged[term] = wanted[term]!.DeepClone();
+            }
+            else
+            {
+                merged[term] = found[term]!.DeepClone();
+            }
+        }
+
+        return merged;
+    }
+
+    /// <summary>A term of <c>leaderless</c> in one spelling, for comparisons; null for its default.</summary>
+    private static JsonNode? TermOf(JsonObject terms, string name) => terms[name] switch
+    {
+        { } value when value.GetValueKind() is JsonValueKind.False => null,
+        { } value when Is(value, "majority") || Is(value, "quorum") || Is(value, "never") => null,
+        { } value when name == "ttl" && TimeOf(value) is { } time => time.Ticks,
+        var value => value,
+    };
+
+    private static TimeSpan? TimeOf(JsonNode node)
+    {
+        try
+        {
+            return node.GetValueKind() is JsonValueKind.String ? WireTime.Parse(node.GetValue<string>()) : null;
+        }
+        catch (JsonException)
+        {
+            // The node says what is wrong with it.
+            return null;
+        }
+    }
 
     private static JsonArray Sites(JsonArray found, JsonArray wanted)
     {

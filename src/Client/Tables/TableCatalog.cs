@@ -13,6 +13,8 @@ public partial class TableCatalog
     /// <summary>So many others may define the table meanwhile.</summary>
     private const int MostTries = 20;
 
+    private const int DefaultPartitions = 256;
+
     private readonly Dispatcher _dispatcher;
     private readonly Requests _requests;
 
@@ -26,8 +28,9 @@ public partial class TableCatalog
     /// start in any order, and none takes away a column, or what a column may hold, that another has added.
     /// </summary>
     /// <remarks>
-    /// A table that is there keeps its homes and all of <see cref="TableDefinition.Leaderless"/>, also the defaults.
-    /// It gains the sites and the quotas that it lacks. A quota that it has may rise, but is never lowered.
+    /// The quotas and the terms of <see cref="TableDefinition.Leaderless"/> that the definition states are applied.
+    /// A table that is there keeps the others, its homes and its sites: <see cref="DefineResult.Defined.Kept"/> names
+    /// them. <see cref="EnsureAsync"/> never overrules an operator's setting.
     /// A definition that was read from the cluster, and one that is written on <see cref="Precondition.AtRevision"/>,
     /// take the place of the one that is there, as by <see cref="ReplaceAsync(string, TableDefinition, WriteOptions?, CancellationToken)"/>. Of <c>kv</c>
     /// <see cref="TableDefinition.MaxRows"/> and <see cref="TableDefinition.MaxBytes"/> can be defined, and nothing else.
@@ -65,14 +68,24 @@ public partial class TableCatalog
     /// <param name="definition">Its definition: JSON.</param>
     /// <param name="options">On which condition on the definition.</param>
     /// <param name="cancellation">Gives up.</param>
-    public virtual async Task<DefineResult> DefineAsync(
-        string name, ReadOnlyMemory<byte> definition, WriteOptions? options = null, CancellationToken cancellation = default)
+    public virtual Task<DefineResult> DefineAsync(
+        string name, ReadOnlyMemory<byte> definition, WriteOptions? options = null, CancellationToken cancellation = default) =>
+        MergeAsync(name, definition, options, onlyAdds: false, cancellation);
+
+    /// <summary>
+    /// Makes a table, or adds the columns, sites and quotas that it lacks. A table that is there keeps all of
+    /// <see cref="TableDefinition.Leaderless"/>, and a quota may rise but never falls. So the definition has the first
+    /// values, and an operator may change them. <see cref="DefineResult.Defined.Kept"/> names those that differ.
+    /// </summary>
+    /// <param name="name">The table's name.</param>
+    /// <param name="definition">Its columns and keys.</param>
+    /// <param name="cancellation">Gives up.</param>
+    /// <exception cref="RaftClusterException"><c>table-conflict</c>: rows that are there would not fit.</exception>
+    public virtual Task<DefineResult> EnsureAsync(
+        string name, TableDefinition definition, CancellationToken cancellation = default)
     {
-        options ??= WriteOptions.Default;
-        var adds = options.When == Precondition.None || options.When == Precondition.Exists;
-        return adds && DefinitionMerge.Read(definition.Span) is { } wanted
-            ? await AddAsync(name, wanted, options, cancellation)
-            : await ReplaceAsync(name, definition, options, cancellation);
+        ArgumentNullException.ThrowIfNull(definition);
+        return MergeAsync(name, Json(definition), options: null, onlyAdds: true, cancellation);
     }
 
     /// <summary>
@@ -108,6 +121,24 @@ public partial class TableCatalog
         string name, ReadOnlyMemory<byte> definition, WriteOptions? options, string query, CancellationToken cancellation)
     {
         options = (options ?? WriteOptions.Default) with { ContentType = "application/json" };
+        if (options.When == Precondition.Absent && WithPartitions(definition) is { } placed)
+        {
+            try
+            {
+                return await PutAsync(name, placed, options, query, cancellation);
+            }
+            catch (RaftClusterException rejected) when (rejected.Problem?.Field == "leaderless.partitions")
+            {
+                // A cluster that can't place tables yet accepts the number of its voters without partitions.
+            }
+        }
+
+        return await PutAsync(name, definition, options, query, cancellation);
+    }
+
+    private async Task<DefineResult> PutAsync(
+        string name, ReadOnlyMemory<byte> definition, WriteOptions options, string query, CancellationToken cancellation)
+    {
         var answer = await _dispatcher.SendAsync(
             _requests.Write("table.define", HttpMethod.Put, $"{Path}/{KeyPath.Encode(name)}{query}", definition, options), cancellation);
         var replayed = answer.Headers.Replayed;
@@ -115,11 +146,35 @@ public partial class TableCatalog
         {
             HttpStatusCode.PreconditionFailed => new DefineResult.Refused(answer.Headers.ETag) { Replayed = replayed },
             HttpStatusCode.NotFound => throw new RaftClusterException(answer.Failure, endpoint: null),
-            var status => new DefineResult.Defined(
-                answer.Headers.ETag ?? Requests.Body(answer, ClientJson.Default.PutBody, Outcome.Applied).Revision,
-                status is HttpStatusCode.Created)
-            { Replayed = replayed },
+            _ => Defined(Requests.Body(answer, ClientJson.Default.DefinedBody, Outcome.Applied)),
         };
+
+        DefineResult.Defined Defined(DefinedBody body) =>
+            new(answer.Headers.ETag ?? body.Revision, Created: answer.Status is HttpStatusCode.Created)
+            {
+                Replayed = replayed,
+                Kept = body.Kept ?? [],
+                Warnings = body.Warnings ?? [],
+            };
+    }
+
+    /// <summary>
+    /// States the partitions of a new table that has a number of replicas. Without them, a number that equals the voters
+    /// may mean a table of all voters.
+    /// </summary>
+    /// <returns>Null when there is nothing to add.</returns>
+    private static byte[]? WithPartitions(ReadOnlyMemory<byte> definition)
+    {
+        if (DefinitionMerge.Read(definition.Span) is not { } read
+            || read["leaderless"] is not JsonObject terms
+            || terms["n"]?.GetValueKind() != JsonValueKind.Number
+            || terms.ContainsKey("partitions"))
+        {
+            return null;
+        }
+
+        terms["partitions"] = DefaultPartitions;
+        return Encoding.UTF8.GetBytes(read.ToJsonString());
     }
 
     /// <summary>A table's definition; null when there is no such table.</summary>
@@ -211,8 +266,16 @@ public partial class TableCatalog
     }
 
     /// <summary>Reads the definition, and writes it with what is missing if it is still what was read; otherwise once more.</summary>
-    private async Task<DefineResult> AddAsync(string name, JsonObject wanted, WriteOptions options, CancellationToken cancellation)
+    private async Task<DefineResult> MergeAsync(
+        string name, ReadOnlyMemory<byte> definition, WriteOptions? options, bool onlyAdds, CancellationToken cancellation)
     {
+        options ??= WriteOptions.Default;
+        var merges = options.When == Precondition.None || options.When == Precondition.Exists;
+        if (!merges || DefinitionMerge.Read(definition.Span) is not { } wanted)
+        {
+            return await ReplaceAsync(name, definition, options, cancellation);
+        }
+
         var read = new ReadOptions { Consistency = Consistency.Linearizable, Patience = options.Patience };
         // What is written depends on what is there, so no key of the caller's stands for it. Doing it again is safe without one.
         var unchanged = options.Idempotency.IsGiven ? options with { Idempotency = Idempotency.Automatic } : options;
@@ -230,10 +293,11 @@ public partial class TableCatalog
                 : null;
             // kv has no ETag, and no revision before its first quota.
             var revision = answer.Headers.ETag ?? (long?)found?["revision"];
-            var missing = found is null ? wanted : DefinitionMerge.Of(found, wanted);
+            var missing = found is null ? wanted : DefinitionMerge.Of(found, wanted, onlyAdds);
+            var kept = DefinitionMerge.Kept(missing ?? found!, wanted);
             if (missing is null)
             {
-                return new DefineResult.Defined(revision ?? 0, Created: false);
+                return new DefineResult.Defined(revision ?? 0, Created: false) { Kept = kept };
             }
 
             unchanged = unchanged with
@@ -241,7 +305,12 @@ public partial class TableCatalog
                 When = isThere && revision is { } at ? Precondition.AtRevision(at) : Precondition.Absent,
             };
             var result = await ReplaceAsync(name, Encoding.UTF8.GetBytes(missing.ToJsonString()), unchanged, cancellation);
-            if (result is not DefineResult.Refused || tries == MostTries)
+            if (result is DefineResult.Defined defined)
+            {
+                return defined with { Kept = [.. kept.Union(defined.Kept)] };
+            }
+
+            if (tries == MostTries)
             {
                 return result;
             }
@@ -252,24 +321,4 @@ public partial class TableCatalog
     private static byte[] Json(TableDefinition definition) => JsonSerializer.SerializeToUtf8Bytes(
         definition with { Name = null, Revision = null, Rows = null, Bytes = null, Key = definition.Key is KeySource.Given ? null : definition.Key },
         ClientJson.Default.TableDefinition);
-}
-
-/// <summary>What defining a table did.</summary>
-public abstract record DefineResult
-{
-    private DefineResult()
-    {
-    }
-
-    /// <summary>Whether this is the kept answer of an earlier attempt with the same idempotency key.</summary>
-    public bool Replayed { get; init; }
-
-    /// <summary>The table is as defined.</summary>
-    /// <param name="Revision">The revision of its definition.</param>
-    /// <param name="Created">Whether the table is new.</param>
-    public sealed record Defined(long Revision, bool Created) : DefineResult;
-
-    /// <summary>The precondition does not hold: nothing changed.</summary>
-    /// <param name="CurrentRevision">The revision of the definition; null when there is no such table.</param>
-    public sealed record Refused(long? CurrentRevision) : DefineResult;
 }

@@ -7,6 +7,7 @@ namespace RaftCluster.Client;
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
 [JsonSerializable(typeof(ClusterStatus))]
 [JsonSerializable(typeof(Problem))]
+[JsonSerializable(typeof(DefinedBody))]
 [JsonSerializable(typeof(PutBody))]
 [JsonSerializable(typeof(InsertBody))]
 [JsonSerializable(typeof(DeleteBody))]

@@ -26,7 +26,7 @@ public sealed class WireTime : JsonConverter<TimeSpan>
         writer.WriteStringValue(WireNames.Of(value));
     }
 
-    private static TimeSpan Parse(string text)
+    internal static TimeSpan Parse(string text)
     {
         var digits = text.AsSpan().TrimEnd("abcdefghijklmnopqrstuvwxyz");
         double? unit = text[digits.Length..] switch

@@ -24,8 +24,11 @@ internal abstract record Result
     /// <summary>The write is on the leader's disk, and no more is promised.</summary>
     public sealed record Accepted(long Index, long Term) : Result;
 
-    /// <summary>A row or a definition was written. With <paramref name="WasThere"/> it counts as replaced even in its first version.</summary>
+    /// <summary>A row was written. With <paramref name="WasThere"/> even its first version replaces one.</summary>
     public sealed record Written(long Revision, long Version, long Lease = 0, bool WasThere = false) : Result;
+
+    /// <summary>A table was defined. With <paramref name="WasThere"/> even its first version replaces one.</summary>
+    public sealed record TableDefined(long Revision, long Version, bool WasThere, DefinitionNotes Notes) : Result;
 
     /// <summary>A row was written under a key that the cluster made: digits or a UUID.</summary>
     public sealed record Inserted(string Table, string Key, long Revision, long Version, long Lease) : Result;

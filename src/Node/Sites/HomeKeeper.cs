@@ -1,5 +1,6 @@
 using System.Text;
 using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Sites;
 
@@ -14,16 +15,15 @@ internal sealed class HomeKeeper(LocalSite local, Func<string, PageHead?> settle
     /// <summary>Stops the writes at this site's homes, because it has gone back in time.</summary>
     public static async Task HoldAsync(LocalSite local, CancellationToken stop)
     {
-        try
+        // Below this state version the cluster can go back to nodes that would write the rows all the same.
+        if (local.Consensus.StateVersion < EntryFormats.OfHeldHomes)
         {
-            foreach (var table in FindTables(local).Where(static table => !table.Definition.Sharing.IsHeld))
-            {
-                _ = await local.DefineAsync(table.Name, table, Held(table.Definition, isHeld: true), stop);
-            }
+            return;
         }
-        catch (LinkFault fault) when (fault.Reason == LinkReason.Version)
+
+        foreach (var table in FindTables(local).Where(static table => !table.Definition.Sharing.IsHeld))
         {
-            // Older nodes would write the rows all the same.
+            _ = await local.DefineAsync(table.Name, table, Held(table.Definition, isHeld: true), stop);
         }
     }
 

@@ -1,4 +1,3 @@
-using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Sites;
@@ -9,30 +8,16 @@ internal static class PageFormats
     /// <summary>Every site takes it.</summary>
     public const byte First = 1;
 
-    /// <summary>A site takes it when all its members can apply entries of state version 5.</summary>
+    /// <summary>A site takes it from state version 5 on.</summary>
     public const byte Second = 2;
 
     private const int StateVersionOfSecond = 5;
 
-    /// <summary>The newest format of a node that can apply entries up to a state version.</summary>
+    /// <summary>
+    /// The newest format under a state version. A site announces that of its cluster, and not that of its programs:
+    /// otherwise a page from another site would raise the state version here, and close the way back.
+    /// </summary>
     public static byte OfNode(int stateVersion) => stateVersion >= StateVersionOfSecond ? Second : First;
-
-    /// <summary>The newest format that a cluster takes, as its leader sees it.</summary>
-    /// <param name="status">The cluster.</param>
-    /// <param name="ownVersion">The newest state version of this node.</param>
-    /// <param name="known">The format so far. It stays while a member has not stated its version.</param>
-    public static byte OfCluster(ConsensusStatus status, int ownVersion, byte known)
-    {
-        if (status.StateVersion >= StateVersionOfSecond)
-        {
-            return Second;
-        }
-
-        return status.Members.Where(member => member.Member.Id != status.Self.Id)
-            .Select(member => member.StateVersion is { } version ? OfNode(version) : known)
-            .Append(OfNode(ownVersion))
-            .Min();
-    }
 
     /// <summary>
     /// The newest format that all these sites take. A site that was never heard counts as an old one.

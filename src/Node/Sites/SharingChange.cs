@@ -4,42 +4,15 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Sites;
 
-/// <summary>What a request that defines a table says of its sharing.</summary>
-internal enum SharingStatement
-{
-    /// <summary>It has no <c>sites</c>.</summary>
-    None,
-
-    /// <summary>It has <c>sites</c>. An empty list ends the sharing.</summary>
-    Stated,
-
-    /// <summary>
-    /// It has none, and is sent as release 0.2.0 sends <c>table unshare</c>. It is that if it changes nothing else.
-    /// </summary>
-    LikeOldUnshare,
-}
-
 /// <summary>Decides what a client's new definition does to a table's sharing.</summary>
 internal static class SharingChange
 {
-    /// <summary>
-    /// Completes a definition that does not mention <c>sites</c>: the sharing stays, with its rules and homes.
-    /// </summary>
-    /// <param name="before">The definition so far; null for a new table.</param>
-    /// <param name="statement">What the request says of the sharing.</param>
-    /// <param name="wanted">The definition that it sent, and then the one that it means.</param>
+    /// <summary>Completes a definition with the table's sharing: its sites, rules and homes.</summary>
+    /// <param name="before">The definition so far, which is shared.</param>
+    /// <param name="wanted">A definition without <c>sites</c>; afterwards the completed one.</param>
     /// <returns>Why it can't be; null when it can.</returns>
-    public static Fault? Complete(TableDefinition? before, SharingStatement statement, ref TableDefinition wanted)
+    public static Fault? Complete(TableDefinition before, ref TableDefinition wanted)
     {
-        if (statement == SharingStatement.Stated
-            || before is not { Sites.IsEmpty: false }
-            || wanted.Leaderless is not null
-            || (statement == SharingStatement.LikeOldUnshare
-                && SitesDefinition.IsSameShape(SitesDefinition.Unshared(before), wanted)))
-        {
-            return null;
-        }
-
         wanted = wanted with { Sites = before.Sites, Conflicts = before.Conflicts, Homes = before.Homes };
         if (wanted.IsFree)
         {

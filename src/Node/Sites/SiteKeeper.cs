@@ -261,11 +261,7 @@ internal sealed class SiteKeeper : IAsyncDisposable
     }
 
     private OwnSite WithFormat(OwnSite own) =>
-        Leads ? own with
-        {
-            Format = PageFormats.OfCluster(
-            _local.Consensus.Status, _options.StateVersion, own.Format)
-        } : own;
+        Leads ? own with { Format = PageFormats.OfNode(_local.Consensus.StateVersion) } : own;
 
     private async ValueTask EndAsync(IEnumerable<string> sites)
     {

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Text.Json;
 
 namespace RaftCluster.Node.Tables;
@@ -5,7 +6,8 @@ namespace RaftCluster.Node.Tables;
 /// <summary>Finds defaults that mean a time or an id as other databases write it, and would be stored as that word.</summary>
 internal static class DefaultSlips
 {
-    private static readonly Dictionary<string, string> _meant = new(StringComparer.OrdinalIgnoreCase)
+    /// <summary>Every release since 0.2.0 rejects these words.</summary>
+    private static readonly Dictionary<string, string> _rejected = new(StringComparer.OrdinalIgnoreCase)
     {
         ["now"] = "now",
         ["current_timestamp"] = "now",
@@ -13,6 +15,11 @@ internal static class DefaultSlips
         ["uuid"] = "uuid",
         ["gen_random_uuid"] = "uuid",
         ["newid"] = "uuid",
+    };
+
+    /// <summary>Release 0.2.0 accepts these words, so they only cause a warning.</summary>
+    private static readonly Dictionary<string, string> _suspect = new(StringComparer.OrdinalIgnoreCase)
+    {
         ["uuid4"] = "uuid",
         ["uuidv4"] = "uuid",
         ["uuid_v4"] = "uuid",
@@ -29,36 +36,58 @@ internal static class DefaultSlips
         ["null"] = "null",
     };
 
-    /// <summary>Looks for one. A word that a column has for its default already stays: its table may be defined so at each start of a service.</summary>
+    /// <summary>Whether a definition must wrap this word in <c>constant</c> to have it as a default.</summary>
+    public static bool IsRejected(string word) => _rejected.ContainsKey(Bare(word));
+
+    /// <summary>
+    /// Looks for such words. A word that is a column's default already stays, because a service may send its definition
+    /// at each start.
+    /// </summary>
     /// <param name="json">A definition that was read and found sound.</param>
     /// <param name="stored">The table as it is; null for none.</param>
-    public static Fault? Find(JsonElement json, TableDefinition? stored)
+    /// <param name="warnings">One sentence for each word that is accepted.</param>
+    /// <returns>The first word that is rejected; null for none.</returns>
+    public static Fault? Find(JsonElement json, TableDefinition? stored, out ImmutableArray<string> warnings)
     {
+        warnings = [];
         if (!json.TryGetProperty("columns", out var columns))
         {
             return null;
         }
 
-        var at = 0;
-        foreach (var column in columns.EnumerateArray())
+        foreach (var (at, column) in columns.EnumerateArray().Index())
         {
-            if (column.TryGetProperty("default", out var settled)
-                && settled.ValueKind == JsonValueKind.String
-                && settled.GetString() is var word and not ("now" or "uuid" or "null")
-                && _meant.TryGetValue(word!.Trim().Replace("()", "", StringComparison.Ordinal), out var meant)
-                && !Has(stored, column.GetProperty("name").GetString()!, settled))
+            if (!column.TryGetProperty("default", out var settled)
+                || settled.ValueKind != JsonValueKind.String
+                || settled.GetString() is not { } word
+                || word is "now" or "uuid" or "null"
+                || Has(stored, column.GetProperty("name").GetString()!, settled))
             {
-                var proposal = meant == "null" ? "a column that may be null, without a default" : $"\"{meant}\"";
-                return new Fault(
-                    Places.Member(Places.Item("columns", at), "default"),
-                    $"would be the word '{word}' in every row; did you mean {proposal}? The word itself is "
-                    + $"{{\"constant\":\"{word}\"}}");
+                continue;
             }
 
-            at++;
+            var place = Places.Member(Places.Item("columns", at), "default");
+            if (_rejected.TryGetValue(Bare(word), out var meant))
+            {
+                return new Fault(place, $"would be {Describe(word, meant)}");
+            }
+
+            if (_suspect.TryGetValue(Bare(word), out meant))
+            {
+                warnings = warnings.Add($"{place} is {Describe(word, meant)}");
+            }
         }
 
         return null;
+    }
+
+    private static string Bare(string word) => word.Trim().Replace("()", "", StringComparison.Ordinal);
+
+    private static string Describe(string word, string meant)
+    {
+        var proposal = meant == "null" ? "a column that may be null, without a default" : $"\"{meant}\"";
+        return $"the word '{word}' in every row; did you mean {proposal}? "
+            + $"The word itself is {{\"constant\":\"{word}\"}}";
     }
 
     private static bool Has(TableDefinition? stored, string name, JsonElement settled) => stored?.Columns.Any(column =>

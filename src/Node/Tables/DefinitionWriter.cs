@@ -6,14 +6,26 @@ namespace RaftCluster.Node.Tables;
 /// <summary>Writes definitions, the way <see cref="DefinitionReader"/> reads them.</summary>
 internal static class DefinitionWriter
 {
+    private enum Form
+    {
+        Shown,
+        Listed,
+        Told,
+        Stored,
+    }
+
     /// <summary>Writes the members that a caller sees, into an object that is begun.</summary>
-    public static void Write(Utf8JsonWriter json, TableDefinition definition) => Write(json, definition, stored: false, told: false);
+    public static void Write(Utf8JsonWriter json, TableDefinition definition) => Write(json, definition, Form.Shown);
+
+    /// <summary>The same for an item of the list of tables.</summary>
+    public static void WriteListed(Utf8JsonWriter json, TableDefinition definition) =>
+        Write(json, definition, Form.Listed);
 
     /// <summary>The form that other sites are told.</summary>
     public static byte[] Told(TableDefinition definition) => JsonText.Write(json =>
     {
         json.WriteStartObject();
-        Write(json, definition, stored: false, told: true);
+        Write(json, definition, Form.Told);
         json.WriteEndObject();
     });
 
@@ -21,18 +33,18 @@ internal static class DefinitionWriter
     public static byte[] Stored(TableDefinition definition) => JsonText.Write(json =>
     {
         json.WriteStartObject();
-        Write(json, definition, stored: true, told: true);
+        Write(json, definition, Form.Stored);
         json.WriteEndObject();
     });
 
-    private static void Write(Utf8JsonWriter json, TableDefinition definition, bool stored, bool told)
+    private static void Write(Utf8JsonWriter json, TableDefinition definition, Form form)
     {
         if (!definition.IsFree)
         {
             json.WriteStartArray("columns");
             foreach (var column in definition.Columns)
             {
-                Write(json, column, stored);
+                Write(json, column, form);
             }
 
             json.WriteEndArray();
@@ -49,12 +61,12 @@ internal static class DefinitionWriter
             json.WriteNumber("maxBytes", bytes);
         }
 
-        SitesDefinition.Write(json, definition, stored);
-        LeaderlessDefinition.Write(json, definition);
-        HomeDefinition.Write(json, definition, told);
+        SitesDefinition.Write(json, definition, form == Form.Stored);
+        LeaderlessDefinition.Write(json, definition, numbersOnly: form == Form.Listed);
+        HomeDefinition.Write(json, definition, form is Form.Told or Form.Stored);
     }
 
-    private static void Write(Utf8JsonWriter json, Column column, bool stored)
+    private static void Write(Utf8JsonWriter json, Column column, Form form)
     {
         json.WriteStartObject();
         json.WriteString("name", column.Name);
@@ -75,11 +87,11 @@ internal static class DefinitionWriter
                 break;
             case ColumnDefault.Constant constant:
                 json.WritePropertyName("default");
-                Write(json, constant);
+                Write(json, constant, form);
                 break;
         }
 
-        if (stored && column.Earlier is { } earlier)
+        if (form == Form.Stored && column.Earlier is { } earlier)
         {
             json.WritePropertyName(StoredDefinition.Earlier);
             json.WriteRawValue(earlier, skipInputValidation: true);
@@ -89,12 +101,16 @@ internal static class DefinitionWriter
     }
 
     /// <summary>A constant that would be read as something else goes into an object of its own.</summary>
-    private static void Write(Utf8JsonWriter json, ColumnDefault.Constant constant)
+    private static void Write(Utf8JsonWriter json, ColumnDefault.Constant constant, Form form)
     {
         using var value = JsonDocument.Parse(constant.Json, StrictJson.Options);
         var isPlain = DefinitionReader.ReadDefault(value.RootElement) is ColumnDefault.Constant read
             && read.Json.AsSpan().SequenceEqual(constant.Json);
-        if (isPlain)
+        // A definition that a caller has read must be accepted for a new table too.
+        var isRejected = form is Form.Shown or Form.Listed
+            && value.RootElement.ValueKind == JsonValueKind.String
+            && DefaultSlips.IsRejected(value.RootElement.GetString()!);
+        if (isPlain && !isRejected)
         {
             value.RootElement.WriteTo(json);
             return;

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Globalization;
 using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.Encodings.Web;
@@ -70,6 +71,37 @@ internal static class JsonText
                 value.WriteTo(json);
                 break;
         }
+    }
+
+    /// <summary>
+    /// The same JSON with each emoji as 4 bytes of UTF-8. The writer escapes such a character as a surrogate pair, which
+    /// takes 12 bytes.
+    /// </summary>
+    /// <param name="json">Strict JSON, so no surrogate stands alone.</param>
+    public static byte[] WithoutEscapedPairs(ReadOnlySpan<byte> json)
+    {
+        var text = new ArrayBufferWriter<byte>(json.Length);
+        while (json.IndexOf((byte)'\\') is >= 0 and var at)
+        {
+            text.Write(json[..at]);
+            json = json[at..];
+            if (json[1] == 'u' && char.IsHighSurrogate(UnitOf(json)))
+            {
+                text.Advance(new Rune(UnitOf(json), UnitOf(json[6..])).EncodeToUtf8(text.GetSpan(4)));
+                json = json[12..];
+            }
+            else
+            {
+                text.Write(json[..2]);
+                json = json[2..];
+            }
+        }
+
+        text.Write(json);
+        return text.WrittenSpan.ToArray();
+
+        static char UnitOf(ReadOnlySpan<byte> escape) =>
+            (char)ushort.Parse(escape[2..6], NumberStyles.HexNumber, CultureInfo.InvariantCulture);
     }
 
     /// <summary>What <paramref name="write"/> writes.</summary>

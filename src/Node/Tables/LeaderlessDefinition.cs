@@ -91,7 +91,12 @@ internal static class LeaderlessDefinition
             : null;
 
     /// <summary>Writes the members; none for a table with a leader.</summary>
-    public static void Write(Utf8JsonWriter json, TableDefinition definition)
+    /// <param name="json">Where to.</param>
+    /// <param name="definition">The definition.</param>
+    /// <param name="numbersOnly">
+    /// Whether "all" is written as -1. The client of 0.2.0 reads only numbers, and one table must not break its list.
+    /// </param>
+    public static void Write(Utf8JsonWriter json, TableDefinition definition, bool numbersOnly)
     {
         if (definition.Leaderless is not { } terms)
         {
@@ -110,8 +115,8 @@ internal static class LeaderlessDefinition
             json.WriteNumber("partitions", terms.Partitions);
         }
 
-        WriteQuorum(json, "w", terms.W);
-        WriteQuorum(json, "r", terms.R);
+        WriteQuorum(json, "w", terms.W, numbersOnly);
+        WriteQuorum(json, "r", terms.R, numbersOnly);
         if (terms.Sloppy)
         {
             json.WriteBoolean("sloppy", true);
@@ -172,9 +177,9 @@ internal static class LeaderlessDefinition
         return read is null ? new Fault("", $"is {RowTtl.Form}") : null;
     }
 
-    private static void WriteQuorum(Utf8JsonWriter json, string name, int? count)
+    private static void WriteQuorum(Utf8JsonWriter json, string name, int? count, bool numbersOnly)
     {
-        if (count == LeaderlessSettings.All)
+        if (count == LeaderlessSettings.All && !numbersOnly)
         {
             json.WriteString(name, "all");
         }
@@ -196,7 +201,8 @@ internal static class LeaderlessDefinition
             return null;
         }
 
-        count = json.ValueKind == JsonValueKind.Number && json.TryGetInt32(out var read) && read >= 1 ? read : null;
+        count = json.ValueKind == JsonValueKind.Number && json.TryGetInt32(out var read)
+            && read is >= 1 or LeaderlessSettings.All ? read : null;
         return count is not null
             ? null
             : new Fault("", "is a number of copies from 1 on, \"majority\" or \"all\"");

@@ -50,6 +50,12 @@ internal static class PlacedDefinition
     public static Fault? Decide(LeaderlessSettings? before, ClusterSize cluster, ref LeaderlessSettings wanted)
     {
         var isPlaced = before is null ? wanted.N > 0 && cluster.MayPlace : before.Partitions > 0;
+        if (isPlaced && wanted.N == LeaderlessSettings.All && before?.N == cluster.Voters)
+        {
+            // To a program of 0.2.0, "all" and the number of voters are the same definition.
+            wanted = wanted with { N = before.N };
+        }
+
         if ((isPlaced ? CheckPlaced(before, cluster, wanted) : CheckOfVoters(before, cluster, wanted)) is { } fault)
         {
             return fault;

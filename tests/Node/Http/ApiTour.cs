@@ -107,6 +107,7 @@ internal static class ApiTour
         200 GET /v1/tables
         201 PUT /v1/sites/eu {"own":true}
         201 PUT /v1/tables/s {"sites":["eu","us"],"conflicts":"home","home":{"":"eu"}}
+        200 PUT /v1/tables/s {}
         201 PUT /v1/tables/s/rows/r {}
         200 GET /v1/tables/s/rows/r?conflicts=true
         200 DELETE /v1/tables/s/rows/r

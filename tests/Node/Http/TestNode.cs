@@ -121,6 +121,12 @@ internal sealed class TestNode : IAsyncDisposable
         var folder = new TemporaryFolder();
         var store = RowStore.Open(Path.Combine(folder.Path, "rows"), new RowStoreOptions { BlockCacheBytes = 8 << 20, WriteBufferBytes = 8 << 20 });
         var consensus = new TestConsensus(self, members, store, TimeProvider.System);
+        if (options.Site is not null)
+        {
+            // What a site sends and accepts follows its state version, which is the newest in a new cluster.
+            consensus.StateVersion = options.StateVersion;
+        }
+
         TestNode? node = null;
         var leases = new LeaseKeeper(consensus, store, TimeProvider.System);
         store.LeaseListener = leases;

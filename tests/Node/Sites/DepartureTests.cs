@@ -58,17 +58,31 @@ public sealed class DepartureTests
     }
 
     [Theory]
-    [InlineData("{}", "", "Idempotency-Key: a")]
-    [InlineData("{}", "eu us")]
-    [InlineData("{}", "eu us", "Idempotency-Key: a", "User-Agent: curl/8")]
-    [InlineData("""{"maxRows":1}""", "eu us", "Idempotency-Key: a")]
-    public async Task Unshare_of_the_last_release_is_told_from_other_definitions(
-        string definition, string sites, params string[] headers)
+    [InlineData("{}", "Idempotency-Key: a")]
+    [InlineData("{}")]
+    [InlineData("{}", "Idempotency-Key: a", "User-Agent: curl/8")]
+    [InlineData("""{"maxRows":1}""", "Idempotency-Key: a")]
+    public async Task Definition_at_a_revision_without_sites_ends_the_sharing(string body, params string[] headers)
     {
         await using var eu = await StartAsync("eu");
         var tag = (await eu.SendAsync("PUT", Table, """{"sites":["eu","us"],"conflicts":"record"}"""))["ETag"];
-        await eu.WriteAsync("PUT", Table, definition, [.. headers, $"If-Match: {tag}"]);
-        Assert.Equal(sites, await SitesAsync(eu));
+        var response = await eu.SendAsync("PUT", Table, body, [.. headers, $"If-Match: {tag}"]);
+
+        Assert.Equal((200, ""), (response.Status, await SitesAsync(eu)));
+        Assert.Contains("no longer shared", response.Text, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData]
+    [InlineData("If-Match: *")]
+    public async Task Definition_that_keeps_the_sharing_says_so(params string[] headers)
+    {
+        await using var eu = await StartAsync("eu");
+        await eu.WriteAsync("PUT", Table, """{"sites":["eu","us"]}""");
+        var response = await eu.SendAsync("PUT", Table, "{}", headers);
+
+        Assert.Equal("eu us", await SitesAsync(eu));
+        Assert.Equal("""["sites"]""", response.Json.GetProperty("kept").GetRawText());
     }
 
     [Fact]

@@ -1,5 +1,6 @@
-using RaftCluster.Node.Consensus;
+using System.Collections.Concurrent;
 using RaftCluster.Node.Sites;
+using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Http;
 using static RaftCluster.Tests.Node.Sites.TestSites;
 
@@ -30,19 +31,28 @@ public sealed class PageFormatTests
             (byte)(await site.GetAsync("/v1/sites/eu/changes?from=1&wait=0s", headers)).Text[0];
     }
 
-    [Theory]
-    [InlineData(4, 5, 1, 2)]
-    [InlineData(4, 4, 2, 1)]
-    [InlineData(4, null, 1, 1)]
-    [InlineData(4, null, 2, 2)]
-    [InlineData(5, null, 1, 2)]
-    public void Cluster_takes_the_format_of_its_oldest_member(int cluster, int? member, byte known, byte format)
+    [Fact]
+    public async Task Upgraded_site_writes_only_old_entries_until_its_version_is_raised()
     {
-        var self = new Member("n1", new Uri("http://127.0.0.1:1"), new PeerAddress("127.0.0.1", 1));
-        var other = new MemberStatus(
-            new ConfiguredMember(self with { Id = "n2" }, MemberRole.Voter, Promotion.Auto), null, null);
-        var status = new ConsensusStatus(self, Role.Leader, self, 1, 1, 1, 1, [other with { StateVersion = member }]);
-        Assert.Equal(format, PageFormats.OfCluster(status with { StateVersion = cluster }, ownVersion: 5, known));
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        us.Consensus.StateVersion = 4;
+        var formats = new ConcurrentBag<int>();
+        us.Consensus.Proposing = transaction => formats.Add(EntryCodec.FormatOf(transaction.Span));
+
+        await ShareAsync("""{"sites":["eu","us"],"conflicts":"home","home":{"":"eu","us/":"us"}}""", eu, us);
+        await eu.WriteAsync("PUT", "/v1/tables/t/rows/a?ttl=1h", "{}");
+        await UntilAsync(async () => (await us.GetAsync("/v1/tables/t/rows/a")).Status == 200);
+        Assert.Equal((4, PageFormats.First), (formats.Max(), AnnouncedFormat()));
+
+        us.Consensus.StateVersion = 5;
+        await UntilAsync(() => Task.FromResult(AnnouncedFormat() == PageFormats.Second));
+
+        byte AnnouncedFormat()
+        {
+            using var rows = us.Store.Read();
+            return OwnSite.Read(rows)!.Format;
+        }
     }
 
     [Theory]

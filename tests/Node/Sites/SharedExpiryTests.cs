@@ -323,7 +323,9 @@ public sealed class SharedExpiryTests
     {
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");
+        eu.Consensus.StateVersion = 4;
         var before = (await eu.GetAsync("/v1/snapshot?since=0")).Text;
+        eu.Consensus.StateVersion = 5;
         await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
         await eu.SetAsync("k?ttl=1h", "{}");
         var after = (await eu.GetAsync("/v1/snapshot?since=0")).Text;

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.CommandLine.Parsing;
 using System.Globalization;
 using System.Text.Json;
 using RaftCluster.Client;
@@ -83,54 +82,6 @@ internal static class CopiesCommand
             return compared.Compared.All(copy => copy.Whole) ? ExitCodes.Ok : ExitCodes.Unavailable;
         }));
         return command;
-    }
-
-    /// <summary>
-    /// Reads <c>w=1,r=1,sloppy</c> as a change of a table's terms: those that it does not state stay.
-    /// </summary>
-    internal static Func<LeaderlessOptions, LeaderlessOptions>? Parse(ArgumentResult result)
-    {
-        var changes = new List<Func<LeaderlessOptions, LeaderlessOptions>>();
-        foreach (var part in result.Tokens.SelectMany(token => token.Value.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)))
-        {
-            var (term, value) = part.IndexOf('=', StringComparison.Ordinal) is >= 0 and var at ? (part[..at], part[(at + 1)..]) : (part, "");
-            var count = int.TryParse(value, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
-                && number > 0 ? number : (int?)null;
-            count = value.Equals("all", StringComparison.OrdinalIgnoreCase) ? LeaderlessOptions.All : count;
-            var isCount = count is not null;
-            switch (term)
-            {
-                case "n" when isCount:
-                    changes.Add(options => options with { N = count });
-                    break;
-                case "partitions" when count > 0:
-                    changes.Add(options => options with { Partitions = count });
-                    break;
-                case "w" when isCount || value == "majority":
-                    changes.Add(options => options with { W = isCount ? count : null });
-                    break;
-                case "r" when isCount || value == "majority":
-                    changes.Add(options => options with { R = isCount ? count : null });
-                    break;
-                case "sloppy" when value is "" or "true" or "false":
-                    changes.Add(options => options with { Sloppy = value == "false" ? null : true });
-                    break;
-                case "ttl" when value == "never":
-                    changes.Add(options => options with { TimeToLive = null });
-                    break;
-                case "ttl" when Durations.TryParse(value, out var ttl):
-                    changes.Add(options => options with { TimeToLive = ttl });
-                    break;
-                default:
-                    result.AddError(
-                        $"--leaderless takes w=COUNT, r=COUNT, sloppy and ttl=TIME, separated by commas, not '{part}'. "
-                        + "COUNT may be all. n=COUNT and partitions=COUNT place the table on some of the members. "
-                        + "w=majority, r=majority, sloppy=false and ttl=never take them back.");
-                    return null;
-            }
-        }
-
-        return found => changes.Aggregate(found, static (options, change) => change(options));
     }
 
     /// <summary>Says that copies differ. It is a failure only if neither writes nor a sweep can explain it.</summary>

@@ -46,13 +46,13 @@ internal static class TableCommand
         };
         var maxRows = Most("--max-rows", "The most rows that the table may hold; further ones are refused. 'none' removes the limit.", "count");
         var maxBytes = Most("--max-bytes", "The most bytes of all keys and values together, as 64MiB. 'none' removes the limit.", "size", isSize: true);
-        var leaderless = new Option<Func<LeaderlessOptions, LeaderlessOptions>?>("--leaderless")
+        var leaderless = new Option<LeaderlessTerms?>("--leaderless")
         {
             Description =
                 "Makes a table without a leader, which any node reads and writes, also while nobody leads: alone for "
                 + "majorities, or 'w=1,r=1,sloppy,ttl=30m'. 'n=3' keeps each row on three of the members.",
             HelpName = "terms",
-            CustomParser = CopiesCommand.Parse,
+            CustomParser = LeaderlessTerms.Parse,
             Arity = ArgumentArity.ZeroOrOne,
         };
         var conflicts = new Option<ConflictRule?>("--conflicts")
@@ -107,6 +107,9 @@ internal static class TableCommand
                 return await ReportAsync(context, table, await client.Tables.ReplaceAsync(table, whole, options, context.Cancellation));
             }
 
+            var terms = context.Parsed.GetResult(leaderless) is { Implicit: false }
+                ? context.Parsed.GetValue(leaderless) ?? new LeaderlessTerms()
+                : null;
             TableDefinition Stated(TableDefinition found) => found with
             {
                 Columns = context.Parsed.GetValue(columns) is { Length: > 0 } stated
@@ -115,9 +118,7 @@ internal static class TableCommand
                 Key = context.Parsed.GetValue(key) ?? found.Key,
                 MaxRows = context.Parsed.GetValue(maxRows) is { } rows ? rows.Most : found.MaxRows,
                 MaxBytes = context.Parsed.GetValue(maxBytes) is { } bytes ? bytes.Most : found.MaxBytes,
-                Leaderless = context.Parsed.GetResult(leaderless) is { Implicit: false }
-                    ? (context.Parsed.GetValue(leaderless) ?? (static terms => terms))(found.Leaderless ?? new())
-                    : found.Leaderless,
+                Leaderless = terms?.ApplyTo(found.Leaderless ?? new()) ?? found.Leaderless,
                 Conflicts = context.Parsed.GetValue(conflicts) ?? found.Conflicts,
             };
 
@@ -129,8 +130,21 @@ internal static class TableCommand
 
             // What a change does depends on what is there, so no key stands for it.
             context.IdempotencyKey = null;
-            return await ReportAsync(
-                context, table, await TableChange.ApplyAsync(client, table, Stated, options, context.Cancellation), "its definition is another");
+            string[] kept = [];
+            var changed = await TableChange.ApplyAsync(client, table, Change, options, context.Cancellation);
+            if (changed is DefineResult.Defined && kept.Length > 0)
+            {
+                await terminal.Error.WriteLineAsync(
+                    $"raftctl: the table keeps {string.Join(", ", kept)}. State both w and r to replace all quorums.");
+            }
+
+            return await ReportAsync(context, table, changed, "its definition is another");
+
+            TableDefinition Change(TableDefinition found)
+            {
+                kept = [.. terms?.KeptOf(found.Leaderless ?? new()) ?? []];
+                return Stated(found);
+            }
         }));
         return command;
     }
@@ -213,8 +227,7 @@ internal static class TableCommand
 
     private static Task<int> ReportAsync(CommandContext context, string table, DefineResult result, string why = IsThere) => result switch
     {
-        DefineResult.Defined done => DoneAsync(
-            context, new TableLine(table, done.Created ? "created" : "changed", done.Revision), ExitCodes.Ok, result.Replayed),
+        DefineResult.Defined done => DefinedAsync(context, table, done),
         DefineResult.Refused refused => RefusedAsync(
             context, table, refused.CurrentRevision, why, result.Replayed),
         _ => throw new InvalidOperationException($"no such result: {result}"),
@@ -229,6 +242,17 @@ internal static class TableCommand
         _ when context.Json => DoneAsync(context, new TableLine(table, "not-found"), ExitCodes.NotFound, result.Replayed),
         _ => Task.FromResult(context.Fail(ExitCodes.NotFound, "not-found", $"there is no table '{table}'")),
     };
+
+    private static async Task<int> DefinedAsync(CommandContext context, string table, DefineResult.Defined done)
+    {
+        foreach (var warning in done.Warnings)
+        {
+            await context.Terminal.Error.WriteLineAsync($"raftctl: {RowText.Printable(warning)}");
+        }
+
+        var line = new TableLine(table, done.Created ? "created" : "changed", done.Revision);
+        return await DoneAsync(context, line, ExitCodes.Ok, done.Replayed);
+    }
 
     private static async Task<int> DoneAsync(CommandContext context, TableLine line, int exitCode, bool replayed)
     {

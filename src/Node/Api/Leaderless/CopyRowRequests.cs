@@ -52,6 +52,11 @@ internal static class CopyRowRequests
             return request.RefuseAsync(Refusals.OfInput(fault));
         }
 
+        if (row.Length > request.Node.Options.MaxValue)
+        {
+            row = JsonText.WithoutEscapedPairs(row);
+        }
+
         if (TableWrite.CheckLength(request, row) is { } tooLong)
         {
             return request.RefuseAsync(tooLong);

@@ -11,12 +11,12 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Api;
 
 /// <summary>Makes a table, or defines it anew.</summary>
-internal sealed class TablePut(string table, TableDefinition stated, bool isForced, SharingStatement statement) : Write
+internal sealed class TablePut(string table, StatedDefinition stated, bool isForced) : Write
 {
     private readonly byte[] _key = Encoding.UTF8.GetBytes(table);
-    private bool _isOlder;
     private bool _mayPlace;
     private bool _endsSharing;
+    private DefinitionNotes _notes = DefinitionNotes.None;
 
     /// <summary>Other sites hold history, and a shared table can't be dropped.</summary>
     public override bool FreesHistory => _endsSharing;
@@ -25,18 +25,25 @@ internal sealed class TablePut(string table, TableDefinition stated, bool isForc
     public override async ValueTask<Decision> DecideAsync(
         RequestContext request, IdempotencyOptions? key, Deadline deadline)
     {
-        // A table of all voters stays one, so stating its n again raises no state version.
-        if (stated.Leaderless?.N > 0 && request.Node.Leaderless is { } node
-            && RequestRouter.Find(request.Node, table) is null or { Definition.Leaderless.Partitions: > 0 })
+        if (stated.Definition.Leaderless is { N: > 0 } wanted && request.Node.Leaderless is { } node)
         {
-            var refusal = await request.Node.Consensus.AllowAsync(EntryFormats.OfPlacement, deadline.Token);
+            // A new cluster chooses its state version here, and what n means depends on that.
+            var refusal = await request.Node.Consensus.AllowAsync(EntryFormats.OfLeaderless, deadline.Token);
+            if (refusal is null && WantsPlacement(request, wanted, node.Copies))
+            {
+                refusal = await request.Node.Consensus.AllowAsync(EntryFormats.OfPlacement, deadline.Token);
+                _mayPlace = refusal is null && request.Node.Store.Applied.Revision < CopyKey.PlacedBefore / 4 * 3;
+            }
+
             if (refusal is not (null or Proposal.TooNew))
             {
                 return new Decision(refusal, null);
             }
 
-            _mayPlace = refusal is null && request.Node.Store.Applied.Revision < CopyKey.PlacedBefore / 4 * 3;
-            await (_mayPlace ? node.Placement.MeetMembersAsync(deadline.Left / 2, deadline.Token) : Task.CompletedTask);
+            if (_mayPlace)
+            {
+                await node.Placement.MeetMembersAsync(deadline.Left / 2, deadline.Token);
+            }
         }
 
         return await base.DecideAsync(request, key, deadline);
@@ -48,8 +55,10 @@ internal sealed class TablePut(string table, TableDefinition stated, bool isForc
         using var rows = request.Node.Store.Read();
         var found = request.Node.Definitions.FindWhole(rows, table, rows.Position.Revision);
         var when = request.Options.When;
-        var wanted = stated;
-        if (SharingChange.Complete(found?.Definition, statement, ref wanted) is { } unfit)
+        var wanted = stated.Definition;
+        if (found is not null
+            && KeepsSharing(request, found.Definition)
+            && SharingChange.Complete(found.Definition, ref wanted) is { } unfit)
         {
             return Plan.Refuse(new Problem(ProblemCode.TableConflict, $"{unfit.Place} {unfit.Detail}", unfit.Place));
         }
@@ -75,6 +84,7 @@ internal sealed class TablePut(string table, TableDefinition stated, bool isForc
 
         after = SharingChange.KeepRules(rows, found?.Definition, after);
         _endsSharing = found is { Definition.Sites.IsEmpty: false } && after.Sites.IsEmpty;
+        _notes = DefinitionNotes.Of(stated, found?.Definition, after);
         var stored = DefinitionWriter.Stored(after);
         var growth = Definitions.BytesOf(table, stored.Length) - (found?.Bytes ?? 0);
         var most = request.Node.Definitions.Most;
@@ -103,11 +113,35 @@ internal sealed class TablePut(string table, TableDefinition stated, bool isForc
             : EntryCodec.EncodeTransactionOf(FormatOf(after), define));
     }
 
-    /// <inheritdoc/>
-    public override bool TryOlder() => WantsBranches && (_isOlder = true);
+    /// <summary>
+    /// A caller that names the revision has read the definition, so it omits <c>sites</c> on purpose. Any other caller
+    /// may be a service that defines its table at each start, and knows nothing of the sharing.
+    /// </summary>
+    private bool KeepsSharing(RequestContext request, TableDefinition before) =>
+        !before.Sites.IsEmpty
+        && !stated.HasSites
+        && stated.Definition.Leaderless is null
+        && request.Options is not { IfMatch.Any: false };
 
-    /// <summary>Rows that are merged get branches once the cluster has the state version for them.</summary>
-    private bool WantsBranches => !_isOlder && stated is { Leaderless: not null, Conflicts: ConflictRule.Merge };
+    /// <summary>Whether a number as <c>n</c> asks for a placed table.</summary>
+    private bool WantsPlacement(RequestContext request, LeaderlessSettings wanted, int voters)
+    {
+        if (RequestRouter.Find(request.Node, table) is { } found)
+        {
+            return found.Definition.Leaderless?.Partitions > 0;
+        }
+
+        if (wanted.Partitions > 0 || wanted.N != voters)
+        {
+            return true;
+        }
+
+        // Release 0.2.0 accepts this definition, and means every voter by it. So it must not raise the state version,
+        // and must not put rows on a read replica, which no quorum of the voters would then find.
+        var cluster = request.Node.Consensus.Status;
+        return cluster.StateVersion >= EntryFormats.OfPlacement
+            && !cluster.Members.Any(static one => one.Configured is { IsVoter: false, Promotion: not Promotion.Auto });
+    }
 
     /// <summary>Decides the numbers of copies of a table without a leader, and places a new one.</summary>
     private Problem? Place(RequestContext request, Table? found, ref TableDefinition definition, out Operation[] layout)
@@ -144,15 +178,14 @@ internal sealed class TablePut(string table, TableDefinition stated, bool isForc
         return null;
     }
 
-    private byte FormatOf(TableDefinition definition) => WantsBranches
-        ? EntryFormats.OfBranches
-        : Math.Max(LeaderlessDefinition.FormatOf(definition.Leaderless), SitesDefinition.EntryFormatOf(definition));
+    private static byte FormatOf(TableDefinition definition) =>
+        Math.Max(LeaderlessDefinition.FormatOf(definition.Leaderless), SitesDefinition.EntryFormatOf(definition));
 
     /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
     {
         Outcome.Transacted { Succeeded: true, Results: [OperationResult.Written written, ..] } done =>
-            new Result.Written(done.Revision, written.Version, WasThere: table == TableNames.KeyValue),
+            new Result.TableDefined(done.Revision, written.Version, WasThere: table == TableNames.KeyValue, _notes),
         Outcome.Transacted { Succeeded: false } refused => new Result.Refused(TableRefusal.Of(request, refused)),
         _ => throw new InvariantException($"no answer for {outcome}"),
     };

@@ -44,6 +44,7 @@ internal static class ResultAnswers
         Result.TokenMade made => ShowAsync(call, made),
         Result.Batched batched => PostBatch.ShowAsync(call, batched),
         Result.Uploaded uploaded => Uploads.PostUpload.ShowAsync(call, uploaded),
+        Result.TableDefined defined => WriteTable.ShowAsync(call, defined),
         Result.TableFound found => ReadTable.ShowAsync(call, found),
         Result.TablesListed listed => ReadTables.ShowAsync(call, listed),
         Result.TokenFound found => ReadTokens.ShowAsync(call, found),

@@ -44,14 +44,16 @@ internal static class TableSpec
             "The most bytes that the keys and values of its rows may take, as they are kept. Null or absent for any."),
         Optional("leaderless", ObjectOf(
             Optional("n", OneOf(Int.AtLeast(1), Words("all")),
-                "A number places a new table: each row is on so many members. Otherwise every voter has all rows."),
+                "A number places a new table: each row is on so many members. Otherwise every voter has all rows. "
+                + "So has a table whose n is the number of voters and that states no partitions, in a cluster with "
+                + "read replicas or below state version 5."),
             Optional("partitions", Int.AtLeast(1),
                 "How many partitions a placed table has: a power of two up to 1,024, by default 256. It never "
                 + "changes."),
-            Optional("w", OneOf(Int.AtLeast(1), Words("majority", "quorum", "all")),
-                "How many disks must have a write; a majority when absent."),
-            Optional("r", OneOf(Int.AtLeast(1), Words("majority", "quorum", "all")),
-                "How many copies must answer a read; a majority when absent."),
+            Optional("w", OneOf(Int.AtLeast(-1), Words("majority", "quorum", "all")),
+                "How many disks must have a write; a majority when absent. The list of tables has -1 for all."),
+            Optional("r", OneOf(Int.AtLeast(-1), Words("majority", "quorum", "all")),
+                "How many copies must answer a read; a majority when absent. The list of tables has -1 for all."),
             Optional("ttl", Text.OrNull(),
                 "How long a row lives whose writer states no ttl: 100ms to 365d. For ever when absent."),
             Optional("sloppy", Bool, "Whether fewer are enough when the others are out of reach."))
@@ -74,8 +76,8 @@ internal static class TableSpec
             "sites",
             ArrayOf(Text).Between(0, SitesDefinition.Most),
             "The clusters that share the table: each writes it, and has what the "
-            + "others write. It names two or more. Without it a shared table keeps its sharing; an empty list "
-            + "ends that.")));
+            + "others write. It names two or more. An empty list ends the sharing. So does a definition without "
+            + "it that has a revision in If-Match; any other definition without it keeps the sharing.")));
 
     private static readonly Schema _table = Named("Table", AllOf(
         _definition,
@@ -87,6 +89,12 @@ internal static class TableSpec
             Optional("version", Long),
             Optional("rows", Long, "How many rows it holds; in a list of the newest revision, and of a built-in table."),
             Optional("bytes", Long, "The bytes of their keys and values; in a list of the newest revision, and of a built-in table."))));
+
+    private static readonly Schema _defined = Named("TableDefined", AllOf(
+        CommonSpec.Written,
+        ObjectOf(
+            Optional("kept", ArrayOf(Text), "The members that the table keeps although the request omits them."),
+            Optional("warnings", ArrayOf(Text), "Effects of the definition that its sender may not expect."))));
 
     private static readonly Schema _tables = Named("Tables", ObjectOf(Required("revision", Long), Required("items", ArrayOf(_table))));
 
@@ -135,11 +143,11 @@ internal static class TableSpec
         Body = Body.Json(_definition),
         Responses =
         [
-            new(201, "The table is new.", Body.Json(CommonSpec.Written), ETag, WriteCount, Replayed),
+            new(201, "The table is new.", Body.Json(_defined), ETag, WriteCount, Replayed),
             new(
                 200,
                 "The table was defined anew; for kv always, as it was there.",
-                Body.Json(CommonSpec.Written),
+                Body.Json(_defined),
                 ETag, WriteCount, Replayed),
             CommonSpec.Accepted,
         ],

@@ -11,7 +11,8 @@ internal static class TableWriter
     public static byte[] One(Table table) => JsonText.Write(json =>
     {
         json.WriteStartObject();
-        WriteMembers(json, table);
+        WriteName(json, table);
+        DefinitionWriter.Write(json, table.Definition);
         json.WriteEndObject();
     });
 
@@ -25,7 +26,8 @@ internal static class TableWriter
     public static void WriteItem(Utf8JsonWriter json, Table table, TableSize? size)
     {
         json.WriteStartObject();
-        WriteMembers(json, table);
+        WriteName(json, table);
+        DefinitionWriter.WriteListed(json, table.Definition);
         // Only the copies of a table without a leader know its size.
         if (size is { } holds && table.Definition.Leaderless is null)
         {
@@ -43,14 +45,12 @@ internal static class TableWriter
         json.WriteEndObject();
     }
 
-    private static void WriteMembers(Utf8JsonWriter json, Table table)
+    private static void WriteName(Utf8JsonWriter json, Table table)
     {
         json.WriteString("name", table.Name);
         if (table.IsBuiltIn)
         {
             json.WriteBoolean("builtIn", true);
         }
-
-        DefinitionWriter.Write(json, table.Definition);
     }
 }

@@ -1,5 +1,6 @@
+using System.Collections.Immutable;
+using System.Text.Json;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Sites;
 using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http;
@@ -25,19 +26,36 @@ internal static class WriteTable
 
         using (request)
         {
-            var definition = TableDefinition.Free;
-            if (problem is null && (DefinitionReader.Read(table, request!.Json, out definition) ?? DefaultSlips.Find(request.Json, TableChecks.Stored(call, table))) is { } fault)
+            if (problem is not null)
             {
-                problem = Refusals.OfInput(fault);
+                await call.RefuseAsync(problem);
+                return;
+            }
+
+            var stored = TableChecks.Stored(call, table);
+            if (StatedDefinition.Read(table, request!.Json, stored, out var stated) is { } fault)
+            {
+                await call.RefuseAsync(Refusals.OfInput(fault));
+                return;
             }
 
             // Requests for such rows ask no leader, and so go by the definition that this node has.
-            call.AwaitsOwnWrite = problem is null && definition.Leaderless is not null;
-            await (problem is not null
-                ? call.RefuseAsync(problem)
-                : WritePath.RunAsync(
-                    call, new TablePut(table, definition, isForced, StatementOf(call, request!)), request!.Body));
+            call.AwaitsOwnWrite = stated.Definition.Leaderless is not null;
+            await WritePath.RunAsync(call, new TablePut(table, stated, isForced), request.Body);
         }
+    }
+
+    /// <summary>Writes the response to a definition.</summary>
+    public static ValueTask ShowAsync(Call call, Result.TableDefined defined)
+    {
+        RowAnswers.SetWritten(call, defined.Revision, defined.Version, defined.WasThere);
+        return call.EndJsonAsync(json =>
+        {
+            json.WriteNumber("revision", defined.Revision);
+            json.WriteNumber("version", defined.Version);
+            WriteList(json, "kept", defined.Notes.Kept);
+            WriteList(json, "warnings", defined.Notes.Warnings);
+        });
     }
 
     /// <summary>Removes a table and all of its rows.</summary>
@@ -45,21 +63,20 @@ internal static class WriteTable
         ? call.RefuseAsync(problem)
         : TableDrop.RunAsync(call, table, call.Options.When);
 
-    /// <summary>
-    /// The client of 0.2.0 ends a sharing by a conditional write with a key, and is the rare program that states no
-    /// name.
-    /// </summary>
-    private static SharingStatement StatementOf(Call call, JsonRequest request)
+    private static void WriteList(Utf8JsonWriter json, string name, ImmutableArray<string> items)
     {
-        if (request.Json.TryGetProperty("sites", out _))
+        if (items.IsEmpty)
         {
-            return SharingStatement.Stated;
+            return;
         }
 
-        return call.Options is { IfMatch.Any: false, IdempotencyKey: not null }
-            && call.Request.Headers.UserAgent.Count == 0
-            ? SharingStatement.LikeOldUnshare
-            : SharingStatement.None;
+        json.WriteStartArray(name);
+        foreach (var item in items)
+        {
+            json.WriteStringValue(item);
+        }
+
+        json.WriteEndArray();
     }
 
     private static Problem? Check(Call call, out string table) =>

@@ -1,0 +1,98 @@
+using System.CommandLine.Parsing;
+using System.Globalization;
+using RaftCluster.Client;
+
+namespace RaftCluster.Cli;
+
+/// <summary>The value of <c>--leaderless</c>, as <c>w=1,r=1,sloppy</c>: a change of a table's terms.</summary>
+internal sealed class LeaderlessTerms
+{
+    private readonly Dictionary<string, Func<LeaderlessOptions, LeaderlessOptions>> _changes = [];
+
+    /// <summary>
+    /// Whether the quorums are stated in full: by both numbers, or by the option alone, which means majorities. Only
+    /// then does a table stop being sloppy unasked, because a sloppy one would not hold those quorums.
+    /// </summary>
+    private bool StatesQuorums => _changes.Count == 0 || (_changes.ContainsKey("w") && _changes.ContainsKey("r"));
+
+    /// <summary>Reads the option's value; null after an error.</summary>
+    internal static LeaderlessTerms? Parse(ArgumentResult result)
+    {
+        const StringSplitOptions Split = StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries;
+        var terms = new LeaderlessTerms();
+        foreach (var part in result.Tokens.SelectMany(token => token.Value.Split(',', Split)))
+        {
+            var words = part.Split('=', 2);
+            if (ChangeOf(words[0], words.ElementAtOrDefault(1) ?? "") is not { } change)
+            {
+                result.AddError(
+                    $"--leaderless takes w=COUNT, r=COUNT, sloppy and ttl=TIME, separated by commas, not '{part}'. "
+                    + "COUNT may be all. n=COUNT and partitions=COUNT place the table on some of the members. "
+                    + "w=majority, r=majority, sloppy=false and ttl=never take them back.");
+                return null;
+            }
+
+            terms._changes[words[0]] = change;
+        }
+
+        return terms;
+    }
+
+    /// <summary>The table's terms after this change.</summary>
+    internal LeaderlessOptions ApplyTo(LeaderlessOptions found)
+    {
+        var start = StatesQuorums ? found with { W = null, R = null, Sloppy = null } : found;
+        return _changes.Values.Aggregate(start, static (options, change) => change(options));
+    }
+
+    /// <summary>The quorums that a table keeps although this change states another one, as the option has them.</summary>
+    internal IEnumerable<string> KeptOf(LeaderlessOptions found)
+    {
+        if (StatesQuorums || !(_changes.ContainsKey("w") || _changes.ContainsKey("r") || _changes.ContainsKey("sloppy")))
+        {
+            yield break;
+        }
+
+        foreach (var (term, count) in new[] { ("w", found.W), ("r", found.R) })
+        {
+            if (count is not null && !_changes.ContainsKey(term))
+            {
+                yield return count == LeaderlessOptions.All ? $"{term}=all" : $"{term}={count}";
+            }
+        }
+
+        if (found.Sloppy == true && !_changes.ContainsKey("sloppy"))
+        {
+            yield return "sloppy";
+        }
+    }
+
+    private static Func<LeaderlessOptions, LeaderlessOptions>? ChangeOf(string term, string value)
+    {
+        var count = CountOf(value);
+        return term switch
+        {
+            "n" when count is not null => options => options with { N = count },
+            "partitions" when count > 0 => options => options with { Partitions = count },
+            "w" when count is not null || value == "majority" => options => options with { W = count },
+            "r" when count is not null || value == "majority" => options => options with { R = count },
+            "sloppy" when value is "" or "true" => options => options with { Sloppy = true },
+            "sloppy" when value == "false" => options => options with { Sloppy = null },
+            "ttl" when value == "never" => options => options with { TimeToLive = null },
+            "ttl" when Durations.TryParse(value, out var ttl) => options => options with { TimeToLive = ttl },
+            _ => null,
+        };
+    }
+
+    private static int? CountOf(string value)
+    {
+        if (value.Equals("all", StringComparison.OrdinalIgnoreCase))
+        {
+            return LeaderlessOptions.All;
+        }
+
+        return int.TryParse(value, NumberStyles.None, CultureInfo.InvariantCulture, out var count) && count > 0
+            ? count
+            : null;
+    }
+}

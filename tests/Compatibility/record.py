@@ -1,0 +1,84 @@
+"""Asks the questions that a release has recorded together with its answers."""
+import base64
+import gzip
+import json
+import re
+import time
+
+from cluster import Failed, ask, wait
+from stored import differences
+
+# These members of an answer change by themselves.
+CHANGING = {"header", "next", "detail", "title", "traceId", "leader", "instance"}
+
+
+def write_site_tokens(folder, tokens):
+    """Without their stored tokens the sites refuse each other, so each keeps its backlog."""
+    for site, other in (("eu", "us"), ("us", "eu")):
+        new = folder / "new-tokens"
+        new.write_text(f"{other} {tokens.get(site, site + '.' + 'x' * 43)}\n")
+        new.replace(folder / f"{site[0]}-tokens")
+
+
+class Record:
+    """The questions of one release, in stages."""
+
+    def __init__(self, release, ports):
+        self.sample = json.loads(gzip.decompress((release / "answers.json.gz").read_bytes()))
+        self.ports = ports
+
+    def compare(self, stage):
+        """Yields the differences of a stage's answers."""
+        age = time.time() - self.sample["time"]
+        for question in self.sample["stages"][stage]:
+            # Lost versions, rows with a ttl and former secrets are meant to go.
+            if not question.get("after", age) <= age <= question.get("lasts", age):
+                continue
+            place = f"{stage}: {question['node']} {question['path'][:90]}"
+            expected = question.get("answer", question.get("must", {}))
+            found, status = [], [None]
+
+            def is_equal():
+                actual = self.answer(question)
+                found[:], status[0] = differences(place, expected, actual), actual.get("status")
+                return not found
+
+            if not is_equal() and (question.get("soon") or status[0] == 503):
+                try:
+                    wait("an answer that takes time", is_equal)
+                except Failed:
+                    # Each of the other questions would wait as long.
+                    yield from found
+                    return
+            yield from found
+
+    def changing(self, status):
+        """The members that are left out of an answer with this status."""
+        return CHANGING | ({"revision"} if status >= 400 else set())
+
+    def read(self, question, content, status=200, more=()):
+        dropped = self.changing(status) | {*question.get("drop", []), *more}
+        try:
+            return json.loads(content, parse_float=str, object_hook=lambda members: {
+                name: value for name, value in members.items() if name not in dropped})
+        except ValueError:
+            return base64.b64encode(content).decode()
+
+    def answer(self, question):
+        body = question.get("body")
+        status, headers, content = ask(
+            self.ports[question["node"]][0], question.get("method", "GET"), question["path"],
+            None if body is None else json.dumps(body).encode(),
+            {"Accept": "application/json"} | question.get("headers", {}))
+        if question.get("brief") and status < 300:
+            return {"done": True}
+        content = self.read(question, content, status)
+        if "last" in question and status == 200:
+            events = content["events"] = [one for one in content["events"] if one["revision"] <= question["last"]]
+            if events[-1]["revision"] < question["last"]:
+                rest = re.sub(r"from=\d+", f"from={events[-1]['revision'] + 1}", question["path"])
+                events += self.answer(question | {"path": rest})["body"]["events"]
+        answer = {"status": status, "body": content} | {name: headers[name] for name in question.get("show", [])}
+        if "ends" in question:
+            answer["endsOnTime"] = abs(time.time() + int(headers["Raft-Ttl"] or 0) / 1000 - question["ends"]) < 30
+        return answer
