@@ -2,6 +2,7 @@ using System.CommandLine;
 using RaftCluster.Chaos;
 using RaftCluster.Chaos.Devices;
 using RaftCluster.Chaos.Documents;
+using RaftCluster.Chaos.Flood;
 using RaftCluster.Chaos.Runs;
 using RaftCluster.Chaos.Scenarios;
 using RaftCluster.Chaos.Sites;
@@ -21,6 +22,7 @@ var root = new RootCommand("Breaks clusters the way machines break, and proves f
     SitesCommand.Create(),
     DocumentsCommand.Create(),
     DevicesCommand.Create(),
+    FloodCommand.Create(),
     PowerCommand.Create(),
 };
 var parsed = root.Parse(args);

@@ -1,5 +1,6 @@
 using RaftCluster.Node.Configuration;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Api;
 
@@ -20,7 +21,7 @@ internal sealed class LongKeys
     private long _taken = long.MaxValue / 2;
 
     /// <summary>The memory for the keys of the store's files.</summary>
-    public long Most { get; set; } = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 32;
+    public long Most { get; set; } = MemoryPlan.OfProcess.FileIndexes;
 
     /// <summary>A transaction that a follower may propose by itself; empty if the leader must judge its keys.</summary>
     public static ReadOnlyMemory<byte> UnlessIn(ReadOnlyMemory<byte> transaction) =>

@@ -58,6 +58,11 @@ internal sealed class MemoryBudget
     /// <summary>What it has at most.</summary>
     public long Maximum { get; }
 
+    /// <summary>What it can really have at most: its root may have less than its maximum to lend.</summary>
+    public long Limit => _root is null
+        ? Maximum
+        : Math.Min(Maximum, Guaranteed + _root.Maximum - _root._pools.Sum(static pool => pool.Guaranteed));
+
     /// <summary>A root's pools.</summary>
     public IReadOnlyList<MemoryBudget> Pools => _pools;
 
@@ -108,12 +113,7 @@ internal sealed class MemoryBudget
     }
 
     /// <summary>The largest reservation that an owner gets from an empty tree without overdrawing it.</summary>
-    public long LargestFor(string? owner)
-    {
-        var promisedToOthers = _root is null ? 0 : _root._pools.Sum(static pool => pool.Guaranteed) - Guaranteed;
-        var whole = Math.Min(Maximum, (_root?.Maximum ?? Maximum) - promisedToOthers);
-        return Math.Min(whole - KeptForSmall, whole / (1 + WeightOf(owner)));
-    }
+    public long LargestFor(string? owner) => Math.Min(Limit - KeptForSmall, Limit / (1 + WeightOf(owner)));
 
     /// <summary>Makes an empty reservation, which can grow.</summary>
     /// <param name="owner">Whose share it counts against; null for no limit but the pool's.</param>
@@ -135,12 +135,14 @@ internal sealed class MemoryBudget
         return reservation;
     }
 
-    /// <summary>Whether an amount would be granted now, if need be as the only large one. It reserves nothing.</summary>
+    /// <summary>Whether an amount would be granted now, if need be alone. It only counts a rejection.</summary>
     public bool WouldAdmit(long amount, string? owner = null)
     {
         lock (_gate)
         {
-            return Judge(owner, 0, amount, Admission.OrAlone) == Verdict.Fits;
+            var fits = Judge(owner, 0, amount, Admission.OrAlone) == Verdict.Fits;
+            _rejected += fits ? 0 : 1;
+            return fits;
         }
     }
 

@@ -26,10 +26,11 @@ internal sealed class NodeBudgets
         var eighth = Math.Clamp(heap / 8, 16 * MiB, 256 * MiB);
         Plan = plan;
         Memory = new MemoryBudget("memory", plan.Requests);
-        Connections = Pool("connections", parts: 4, heap / 8);
-        Streams = Pool("streams", parts: 8, heap / 6);
-        Watches = Pool("watches", parts: 3, heap / 8);
-        Bodies = Pool("bodies", parts: 14, eighth);
+        Connections = Pool("connections", parts: 8, heap / 8);
+        Requests = Pool("requests", parts: 6, heap / 6);
+        Streams = Pool("streams", parts: 6, heap / 6);
+        Watches = Pool("watches", parts: 2, heap / 8);
+        Bodies = Pool("bodies", parts: 14, Math.Clamp(heap / 8, 16 * MiB, 384 * MiB));
         Responses = Pool("responses", parts: 10, Math.Clamp(heap / 6, 24 * MiB, 768 * MiB));
         WaitingRows = Pool("waiting-rows", parts: 3, eighth);
         FeedEvents = Pool("feed-events", parts: 4, eighth);
@@ -43,8 +44,11 @@ internal sealed class NodeBudgets
 
         // The other files are for the connections of peers, the log and the store.
         var outgoing = Math.Max(4, files / 8);
-        Files = new MemoryBudget("files", clientConnections + outgoing, BudgetUnit.Files);
-        ClientSockets = Files.AddPool("client-sockets", clientConnections, clientConnections);
+
+        // A client with a short request must still be able to connect.
+        var held = clientConnections - (clientConnections / 16);
+        Files = new MemoryBudget("files", held + outgoing, BudgetUnit.Files);
+        ClientSockets = Files.AddPool("client-sockets", held, held);
         WebhookSockets = Files.AddPool("webhook-sockets", outgoing / 4, outgoing);
         ForwardingSockets = Files.AddPool("forwarding-sockets", outgoing / 4, outgoing);
     }
@@ -57,6 +61,9 @@ internal sealed class NodeBudgets
 
     /// <summary>What the server holds for each connection of a client.</summary>
     public MemoryBudget Connections { get; }
+
+    /// <summary>Short requests that are open together on an HTTP/2 connection.</summary>
+    public MemoryBudget Requests { get; }
 
     /// <summary>Requests that stay open: streams, feeds, long polls, WebSockets, waiters.</summary>
     public MemoryBudget Streams { get; }
@@ -100,7 +107,7 @@ internal sealed class NodeBudgets
     /// <summary>The root of all pools of open files.</summary>
     public MemoryBudget Files { get; }
 
-    /// <summary>The connections of clients.</summary>
+    /// <summary>HTTP/1.1 connections that a request keeps, because it stays open.</summary>
     public MemoryBudget ClientSockets { get; }
 
     /// <summary>Connections to the receivers of webhooks.</summary>

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using RaftCluster.Node.Connections;
 using RaftCluster.Node.Consensus.Telemetry;
 
 namespace RaftCluster.Node.Changes;
@@ -12,11 +11,6 @@ internal sealed partial class ChangeHub
 
     /// <summary>How many readers there are, behind or not.</summary>
     public int Readers => Volatile.Read(ref _readers);
-
-    /// <summary>
-    /// The memory for events that their readers have not taken yet. Slow readers must not take that of other answers.
-    /// </summary>
-    public AnswerRoom Room { get; } = new();
 
     /// <summary>The readers as they are now, behind or not.</summary>
     public IEnumerable<Feed> Feeds => _feeds.Keys;

@@ -3,7 +3,7 @@ using System.Globalization;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Unicode;
-using RaftCluster.Node.Connections;
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
@@ -43,7 +43,7 @@ internal sealed class ChangeJson : IDisposable
 
     /// <summary>How long a change can be as JSON at most, in any format.</summary>
     public static long LongestOf(Row? before, Row? after) =>
-        FrameLength + (AnswerShare.Escaped * (LengthOf(before) + LengthOf(after)));
+        FrameLength + (ResponseSlice.Escaped * (LengthOf(before) + LengthOf(after)));
 
     /// <summary>Writes what a walk stands on, with the versions that <see cref="RowShaper"/> has read.</summary>
     public void WriteChange(IBufferWriter<byte> output, IChangeWalk walk, (Row? Before, Row? After) versions) =>

@@ -6,6 +6,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.Options;
 using RaftCluster.Node.Security;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Connections;
 
@@ -22,7 +23,7 @@ internal static class BareServer
             {
                 UnsafePreferInlineScheduling = true,
                 // Each connection reads this far ahead of its request, outside of any budget.
-                MaxReadBufferSize = Math.Clamp(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes >> 12, 64 << 10, 1 << 20),
+                MaxReadBufferSize = MemoryPlan.OfProcess.ReadAhead,
             }),
             logging);
 

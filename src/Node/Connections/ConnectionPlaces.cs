@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Microsoft.AspNetCore.Connections;
+using RaftCluster.Node.Budgets;
 
 namespace RaftCluster.Node.Connections;
 
@@ -35,6 +36,9 @@ internal sealed partial class ConnectionPlaces(string port, int most, TimeProvid
     /// <summary>How many places there are.</summary>
     public int Most => most;
 
+    /// <summary>The budget that each connection reserves its memory from; null for none.</summary>
+    public MemoryBudget? Memory { get; init; }
+
     /// <summary>How many are taken.</summary>
     public int Taken => Volatile.Read(ref _taken);
 
@@ -51,19 +55,25 @@ internal sealed partial class ConnectionPlaces(string port, int most, TimeProvid
     /// <returns>Null when there is none: it was refused.</returns>
     public async ValueTask<HeldConnection?> TakeAsync(ConnectionContext connection)
     {
-        while (Taken >= most)
+        var memory = Memory?.Open();
+        while (!TryReserve(memory))
         {
             Tell();
             var left = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
             Volatile.Write(ref _left, left);
-            if (Taken < most)
+            if (TryReserve(memory))
             {
                 break;
             }
 
             MakeRoom();
-            if (Volatile.Read(ref _closing) == 0 && Taken >= most)
+            if (Volatile.Read(ref _closing) == 0)
             {
+                if (TryReserve(memory))
+                {
+                    break;
+                }
+
                 Interlocked.Increment(ref _refused);
                 connection.Abort(new ConnectionAbortedException("the node has as many connections as it takes"));
                 await connection.DisposeAsync();
@@ -73,7 +83,7 @@ internal sealed partial class ConnectionPlaces(string port, int most, TimeProvid
             await left.Task;
         }
 
-        var held = new HeldConnection(connection, this, time);
+        var held = new HeldConnection(connection, this, time, memory);
         connection.Features.Set(held);
         Interlocked.Increment(ref _taken);
         _held[held] = 0;
@@ -96,6 +106,8 @@ internal sealed partial class ConnectionPlaces(string port, int most, TimeProvid
         Interlocked.Decrement(ref _taken);
         Volatile.Read(ref _left)?.TrySetResult();
     }
+
+    private bool TryReserve(Reservation? memory) => Taken < most && memory?.TryResize(HeldConnection.Cost) != false;
 
     /// <summary>Closes some at a time: to look for them takes longer than to close them.</summary>
     private void MakeRoom()
@@ -131,7 +143,7 @@ internal sealed partial class ConnectionPlaces(string port, int most, TimeProvid
         if (_told == 0 || time.GetElapsedTime(_told, now) >= _quiet)
         {
             _told = now;
-            LogFull(log, port, most);
+            LogFull(log, port, Taken);
         }
     }
 

@@ -1,7 +1,9 @@
 using System.IO.Pipelines;
 using System.Net;
 using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
+using RaftCluster.Node.Budgets;
 
 namespace RaftCluster.Node.Connections;
 
@@ -9,9 +11,17 @@ namespace RaftCluster.Node.Connections;
 /// <param name="connection">The connection.</param>
 /// <param name="places">Where it has its place.</param>
 /// <param name="time">The clock.</param>
-internal sealed class HeldConnection(ConnectionContext connection, ConnectionPlaces places, TimeProvider time) : ConnectionContext
+/// <param name="memory">Its reservation of <see cref="Cost"/>; null at the port for peers.</param>
+internal sealed class HeldConnection(
+    ConnectionContext connection, ConnectionPlaces places, TimeProvider time, Reservation? memory) : ConnectionContext
 {
+    /// <summary>What the server holds for a connection with one short request.</summary>
+    public const int Cost = 24 << 10;
+
+    private readonly RequestSlots _slots = new();
     private int _underWay;
+    private int _streams;
+    private int _isTrimmed;
     private long _since = time.GetTimestamp();
 
     /// <summary>Whether something was asked on it yet.</summary>
@@ -23,8 +33,10 @@ internal sealed class HeldConnection(ConnectionContext connection, ConnectionPla
     /// <summary>Whether it is being closed to make room.</summary>
     public bool IsClosing { get; set; }
 
-    /// <summary>Its part of the memory for bodies; null until a body needs some.</summary>
-    public BodyRoom? Bodies { get; set; }
+    /// <summary>Whether it has more short requests than it has reserved memory for.</summary>
+    public bool LacksSlots => ShortRequests > _slots.Count;
+
+    private int ShortRequests => Volatile.Read(ref _underWay) - Volatile.Read(ref _streams);
 
     /// <summary>Since when nothing is under way on it, as the clock's timestamp.</summary>
     public long IdleSince => Volatile.Read(ref _since);
@@ -88,6 +100,38 @@ internal sealed class HeldConnection(ConnectionContext connection, ConnectionPla
         Interlocked.Decrement(ref _underWay);
     }
 
+    /// <summary>Reserves memory for all of its short requests. What they no longer need goes back each second.</summary>
+    public bool TryCoverRequests(MemoryBudget pool, string owner)
+    {
+        if (Interlocked.Exchange(ref _isTrimmed, 1) == 0)
+        {
+            Features.Get<IConnectionHeartbeatFeature>()?.OnHeartbeat(_ => _slots.Trim(ShortRequests), this);
+        }
+
+        return _slots.TryCover(ShortRequests, pool, owner);
+    }
+
+    /// <summary>A request stays open under a reservation of its own.</summary>
+    /// <param name="coversConnection">Whether that includes this connection's memory.</param>
+    public void BeginStream(bool coversConnection)
+    {
+        Interlocked.Increment(ref _streams);
+        if (coversConnection)
+        {
+            memory?.Resize(0);
+        }
+    }
+
+    /// <summary>Undoes <see cref="BeginStream"/>.</summary>
+    public void EndStream(bool coversConnection)
+    {
+        Interlocked.Decrement(ref _streams);
+        if (coversConnection)
+        {
+            memory?.Resize(Cost);
+        }
+    }
+
     /// <inheritdoc/>
     public override void Abort(ConnectionAbortedException abortReason) => connection.Abort(abortReason);
 
@@ -103,6 +147,8 @@ internal sealed class HeldConnection(ConnectionContext connection, ConnectionPla
         }
         finally
         {
+            _slots.Trim(requests: 0);
+            memory?.Dispose();
             places.Leave(this);
             await base.DisposeAsync();
         }

@@ -10,12 +10,13 @@ internal sealed class NodeConnections
     /// <param name="limits">How many there are.</param>
     /// <param name="logging">Where it is told that they are all taken.</param>
     /// <param name="time">The clock.</param>
-    public NodeConnections(ConnectionLimits limits, ILoggerFactory logging, TimeProvider time)
+    /// <param name="plan">How the heap is divided; null for as by default.</param>
+    public NodeConnections(ConnectionLimits limits, ILoggerFactory logging, TimeProvider time, MemoryPlan? plan = null)
     {
         var log = logging.CreateLogger("RaftCluster.Node.Connections");
         Limits = limits;
-        Budgets = new NodeBudgets(MemoryPlan.OfProcess, limits.Files, limits.Http);
-        Http = new ConnectionPlaces("http", limits.Http, time, log);
+        Budgets = new NodeBudgets(plan ?? MemoryPlan.OfProcess, limits.Files, limits.Http);
+        Http = new ConnectionPlaces("http", limits.Http, time, log) { Memory = Budgets.Connections };
         Peers = new ConnectionPlaces("peer", limits.Peers, time, log);
     }
 

@@ -1,5 +1,5 @@
 using System.Runtime.CompilerServices;
-using RaftCluster.Node.Connections;
+using RaftCluster.Node.Budgets;
 
 namespace RaftCluster.Node.Consistency;
 
@@ -28,7 +28,7 @@ internal sealed class LongReads : IDisposable
     /// The memory for rows that requests hold while they wait for a turn here, or for room for their answer. While it
     /// is full, no further read of many rows begins.
     /// </summary>
-    public AnswerRoom Waiting { get; } = new();
+    public MemoryBudget Waiting { get; init; } = new("waiting-rows", long.MaxValue);
 
     /// <summary>Has a read go on, behind those that wait already.</summary>
     public void Enqueue(Action read)
@@ -106,6 +106,7 @@ internal sealed class Pace(LongReads threads)
 
     private long _end = Environment.TickCount64 + FirstTurn;
     private int _rows;
+    private Reservation? _held;
 
     /// <summary>Whether the read has left the thread pool.</summary>
     public bool IsLong { get; private set; }
@@ -141,7 +142,7 @@ internal sealed class Pace(LongReads threads)
 
         public void GetResult()
         {
-            pace.Threads.Waiting.Return(held);
+            pace._held?.Dispose();
             pace._end = Environment.TickCount64 + Turn;
         }
 
@@ -150,7 +151,7 @@ internal sealed class Pace(LongReads threads)
         public void UnsafeOnCompleted(Action continuation)
         {
             pace.IsLong = true;
-            pace.Threads.Waiting.Take(held);
+            (pace._held ??= pace.Threads.Waiting.Open()).Resize(held);
             pace.Threads.Enqueue(continuation);
         }
     }

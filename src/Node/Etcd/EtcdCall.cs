@@ -17,7 +17,7 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
     private static readonly CallerOptions _direct = new();
     private static readonly CallerOptions _forwarded = new() { IsForwarded = true };
 
-    private AnswerBudget? _budget;
+    private ResponseMeter? _budget;
 
     /// <summary>The request as the server has it.</summary>
     public Http.Call Http => http;
@@ -62,7 +62,7 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
     public EtcdStatus? Relayed { get; private set; }
 
     /// <summary>Counts the memory of its answer, until that is sent.</summary>
-    public AnswerBudget Budget => _budget ??= BudgetOfAnswer();
+    public ResponseMeter Budget => _budget ??= BudgetOfAnswer();
 
     /// <summary>Whether its budget holds memory for its answer.</summary>
     public bool HasTakenRoom => _budget?.HasRoom == true;
@@ -101,7 +101,8 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
     }
 
     /// <summary>Makes a budget that its user releases.</summary>
-    public AnswerBudget NewBudget() => new(http.Api.Answers, isJson: !GrpcStream.Is(http.Request));
+    public ResponseMeter NewBudget() =>
+        new(http.Api.Budgets.Responses.Open(BudgetOwner), isJson: !GrpcStream.Is(http.Request));
 
     /// <summary>Finds what its caller may do by now; false when the token was revoked.</summary>
     public bool TryRenew(out Caller? caller)
@@ -135,7 +136,7 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
     public override Hash128 HashOf(ReadOnlySpan<byte> body) =>
         throw new InvariantException("etcd's requests have no idempotency keys");
 
-    private AnswerBudget BudgetOfAnswer()
+    private ResponseMeter BudgetOfAnswer()
     {
         var budget = NewBudget();
         if (!IsStep)
@@ -143,7 +144,7 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
             http.Response.OnCompleted(
                 static held =>
                 {
-                    ((AnswerBudget)held).Release();
+                    ((ResponseMeter)held).Release();
                     return Task.CompletedTask;
                 },
                 budget);

@@ -78,13 +78,15 @@ internal sealed class EtcdMethods
 
     private void AddLocks(LockService service)
     {
-        Add("v3lockpb.Lock/Lock", "lock/lock", new UnaryMethod<LockRequest>(LockRequest.Parser, service.LockAsync));
+        Add("v3lockpb.Lock/Lock", "lock/lock",
+            new UnaryMethod<LockRequest>(LockRequest.Parser, service.LockAsync) { Waits = true });
         Add("v3lockpb.Lock/Unlock", "lock/unlock", new UnaryMethod<UnlockRequest>(UnlockRequest.Parser, service.UnlockAsync));
     }
 
     private void AddElections(ElectionService service)
     {
-        Add("v3electionpb.Election/Campaign", "election/campaign", new UnaryMethod<CampaignRequest>(CampaignRequest.Parser, service.CampaignAsync));
+        Add("v3electionpb.Election/Campaign", "election/campaign",
+            new UnaryMethod<CampaignRequest>(CampaignRequest.Parser, service.CampaignAsync) { Waits = true });
         Add("v3electionpb.Election/Proclaim", "election/proclaim", new UnaryMethod<ProclaimRequest>(ProclaimRequest.Parser, service.ProclaimAsync));
         Add("v3electionpb.Election/Leader", "election/leader", new UnaryMethod<LeaderRequest>(LeaderRequest.Parser, service.LeaderAsync));
         Add("v3electionpb.Election/Observe", "election/observe", new StreamMethod(service.ObserveAsync));

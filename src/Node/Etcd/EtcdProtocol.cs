@@ -1,6 +1,8 @@
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Etcd.Access;
 using RaftCluster.Node.Etcd.Wire;
 using RaftCluster.Node.Http;
+using RaftCluster.Node.Security;
 
 namespace RaftCluster.Node.Etcd;
 
@@ -14,6 +16,9 @@ internal sealed class EtcdProtocol : IOtherProtocol
 
     /// <inheritdoc/>
     public ValueTask AnswerAsync(Call call, string path) => (_server ??= new EtcdServer(call.Api)).AnswerAsync(call, path);
+
+    /// <inheritdoc/>
+    public Credentials CredentialsOf(HttpRequest request, NodeSecurity security) => EtcdAccess.ShownBy(request, security);
 
     /// <inheritdoc/>
     public bool TryRefuse(HttpContext http, Problem problem)

@@ -43,7 +43,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
 
     private async ValueTask AnswerGrpcAsync(Call call, string path)
     {
-        var stream = new GrpcStream(call.Http, api.Bodies, _longest);
+        var stream = new GrpcStream(call.Http, api.Bodies, _longest) { Call = call };
         stream.Begin();
         if (!HttpProtocol.IsHttp2(call.Request.Protocol))
         {
@@ -80,7 +80,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
             return;
         }
 
-        var stream = new JsonStream(call.Http, api.Bodies, method?.IsStream == true, _longest);
+        var stream = new JsonStream(call.Http, api.Bodies, method?.IsStream == true, _longest) { Call = call };
         if (method is null || !HttpMethods.IsPost(call.Method))
         {
             var code = method is null ? StatusCode.NotFound : StatusCode.Unimplemented;
@@ -127,10 +127,10 @@ internal sealed class EtcdServer(Http.HttpServices api)
     /// <summary>
     /// Counts a long answer that no budget has counted, as one from the log, or replaces it if there is none.
     /// </summary>
-    private Reply TakeRoom(Call call, EtcdMethod method, Reply reply)
+    private static Reply TakeRoom(Call call, EtcdMethod method, Reply reply)
     {
         var length = reply.Message?.CalculateSize() ?? 0;
-        if (!api.Answers.Has(length))
+        if (!call.AdmitsResponse(length))
         {
             // A write may be done, so its client must hear that the outcome is unknown.
             return method is { IsOfRows: true, IsWrite: false } ? EtcdStatus.TooManyRequests : EtcdStatus.TimedOut;
@@ -184,6 +184,11 @@ internal sealed class EtcdServer(Http.HttpServices api)
                 await new EtcdAudit(http).RefuseAsync(method, refusal);
                 return refusal;
             }
+        }
+
+        if (method.StaysOpen && OpenRequests.ReserveStream(http) is not null)
+        {
+            return EtcdStatus.TooManyRequests;
         }
 
         if (method.ShowsUse)

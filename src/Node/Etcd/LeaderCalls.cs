@@ -77,7 +77,7 @@ internal static class LeaderCalls
             && await stream.ReadAtLeastAsync(prefix, prefix.Length, throwOnEndOfStream: false, limit) == prefix.Length)
         {
             var length = BinaryPrimitives.ReadUInt32BigEndian(prefix.AsSpan(1));
-            if (length > AnswerBudget.Small && call.Budget.Spend(length) is not null)
+            if (length > ResponseMeter.Small && call.Budget.Spend(length) is not null)
             {
                 // The leader has done it, so this is no refusal.
                 return EtcdStatus.AnswerLost;

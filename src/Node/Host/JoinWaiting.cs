@@ -36,7 +36,7 @@ internal sealed class JoinWaiting(NodeOptions options, TimeProvider time) : IDis
         {
             _listener = await ApiListener.StartAsync(
                 options.HttpEndPoint,
-                AnswerAsync,
+                (http, _) => AnswerAsync(http),
                 NullLoggerFactory.Instance,
                 time,
                 new NodeConnections(ConnectionLimits.OfProcess(options.MaxConnections), NullLoggerFactory.Instance, time).Http,

@@ -96,7 +96,7 @@ internal sealed partial class NodeHost
         {
             Pusher = new WebhookPusher(options, budgets, time),
         };
-        var reads = new LongReads();
+        var reads = new LongReads { Waiting = budgets.WaitingRows };
         var api = new Http.HttpServices
         {
             Options = options,
@@ -141,6 +141,7 @@ internal sealed partial class NodeHost
                 consensus, store, api.Definitions, time,
                 (transaction, weight) => RoomForWrites.RefuseMerge(api, transaction, weight))
             {
+                Transfers = budgets.SiteTransfers,
                 IsKeptAlive = leases.IsKeptAlive,
                 IsDiskLow = () => RoomForWrites.IsLow(api),
             };

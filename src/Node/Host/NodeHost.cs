@@ -140,10 +140,14 @@ internal sealed partial class NodeHost(
             await using var leases = new LeaseKeeper(consensus, store, time);
             store.LeaseListener = leases;
             consensus.Clock.Advanced += (_, _) => leases.RecountDeadlines();
-            var connections = new NodeConnections(ConnectionLimits.OfProcess(options.MaxConnections), logging, time);
+            var plan = MemoryPlan.OfProcess with { FeedBuffer = options.FeedBuffer };
+            var connections = new NodeConnections(ConnectionLimits.OfProcess(options.MaxConnections), logging, time, plan);
+            LogMemory(log, plan.Heap >> 20, plan.Requests >> 20);
             await using var leaderless = new LeaderlessNode(
                 LeaderlessOptions.Of(options, folder.Path, space) with
                 {
+                    RecordMemory = connections.Budgets.LeaderlessRecords,
+                    QueueMemory = connections.Budgets.ReplicaQueues,
                     Epoch = folder.Identity.Epoch,
                     Log = new PlacementLog(consensus),
                 },
@@ -268,6 +272,9 @@ internal sealed partial class NodeHost(
 
     [LoggerMessage(2, LogLevel.Information, "node {Node} stops: hands over, finishes what is under way")]
     private static partial void LogStopping(ILogger log, string node);
+
+    [LoggerMessage(9, LogLevel.Information, "the heap has {Heap} MiB, of which requests may use {Requests} MiB")]
+    private static partial void LogMemory(ILogger log, long heap, long requests);
 
     [LoggerMessage(4, LogLevel.Error, "node {Node} {What}")]
     private static partial void LogSetAside(ILogger log, string node, string what);

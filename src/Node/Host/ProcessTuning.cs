@@ -25,6 +25,7 @@ internal static unsafe class ProcessTuning
             _ = set(GiveBackFrom, 64 << 20);
         }
 
+        HeapLimit.Apply();
         _ = OpenFiles.Limit;
 
         // A follower's entries are written to the disk by the thread that received them: one of the pool's waits for the disk then.

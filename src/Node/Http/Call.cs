@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Text.Json;
 using Microsoft.AspNetCore.Http.Features;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Connections;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Consistency;
@@ -15,7 +14,7 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Http;
 
 /// <summary>One request on its way to one answer.</summary>
-internal sealed class Call(HttpContext http, HttpServices api, RequestTarget target) : RequestContext
+internal sealed partial class Call(HttpContext http, HttpServices api, RequestTarget target) : RequestContext
 {
     /// <summary>Null until the options are read.</summary>
     private RequestOptions? _options;
@@ -53,9 +52,6 @@ internal sealed class Call(HttpContext http, HttpServices api, RequestTarget tar
 
     /// <summary>Whether this node ended the connection before the answer was whole.</summary>
     public bool IsCutOff { get; private set; }
-
-    /// <summary>How much of the room for answers it holds.</summary>
-    public long RoomOfAnswer { get; private set; }
 
     /// <summary>The body of its answer when that was a refusal; otherwise empty.</summary>
     public ReadOnlyMemory<byte> ForwardedRefusal { get; set; }
@@ -249,38 +245,6 @@ internal sealed class Call(HttpContext http, HttpServices api, RequestTarget tar
         }
 
         return EndAsync(body.WrittenSpan);
-    }
-
-    /// <summary>Takes room for an answer before it is written.</summary>
-    /// <returns>The refusal of a read for which there is none; null when the answer may be written.</returns>
-    public Problem? RefuseLongAnswer(long length)
-    {
-        if (length <= Math.Max(RoomOfAnswer, AnswerRoom.Tiny) || IsHead || Refused is not null)
-        {
-            return null;
-        }
-
-        var refusal = RefuseWithoutRoom(length);
-        TakeRoomForAnswer(refusal is null ? length : 0);
-        return refusal;
-    }
-
-    /// <summary>The refusal of a read while an answer of a length has no room; otherwise null.</summary>
-    public Problem? RefuseWithoutRoom(long length) => MayChange || api.Answers.Has(length)
-        ? null
-        : new(ProblemCode.Overloaded, "answers that clients have not read yet take all the memory for them")
-        {
-            Retryable = true,
-        };
-
-    /// <summary>Counts bytes that wait for the client. Of an answer in parts, the longest part counts.</summary>
-    public void TakeRoomForAnswer(long length)
-    {
-        if (length > Math.Max(RoomOfAnswer, AnswerRoom.Tiny))
-        {
-            api.Answers.Take(http, length - RoomOfAnswer);
-            RoomOfAnswer = length;
-        }
     }
 
     /// <summary>Ends the answer with a body of known length.</summary>

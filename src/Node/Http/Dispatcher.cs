@@ -22,7 +22,7 @@ internal sealed partial class Dispatcher(HttpServices api)
     private readonly RouteMeters _meters = new(api.Diagnosis.Metrics);
 
     /// <summary>Answers a request.</summary>
-    public Task InvokeAsync(HttpContext http)
+    public Task InvokeAsync(HttpContext http, bool lacksSlot)
     {
         _meters.Begin();
         var begun = api.Time.GetTimestamp();
@@ -31,7 +31,7 @@ internal sealed partial class Dispatcher(HttpServices api)
         ValueTask answer;
         try
         {
-            answer = AnswerAsync(call);
+            answer = AnswerAsync(call, lacksSlot);
         }
         catch (Exception failure)
         {
@@ -50,7 +50,7 @@ internal sealed partial class Dispatcher(HttpServices api)
         return Task.CompletedTask;
     }
 
-    private ValueTask AnswerAsync(Call call)
+    private ValueTask AnswerAsync(Call call, bool lacksSlot)
     {
         api.Origins?.Admit(call.Http);
         call.IsSocket = call.Target.Path.StartsWith(OpenDocument.Root, StringComparison.Ordinal)
@@ -60,6 +60,11 @@ internal sealed partial class Dispatcher(HttpServices api)
         if ((api.Browsers?.Refuse(call.Request) ?? CheckLength(call.Target)) is { } refusal)
         {
             return call.RefuseAsync(refusal);
+        }
+
+        if (lacksSlot && OpenRequests.ReserveSlot(call) is { } overloaded)
+        {
+            return call.RefuseAsync(overloaded);
         }
 
         return api.Origins is not null && AllowedOrigins.IsPreflight(call.Request)

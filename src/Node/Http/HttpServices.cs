@@ -11,11 +11,11 @@ internal sealed class HttpServices : NodeServices
 
     public required Forwarder Forwarder { get; init; }
 
-    /// <summary>The memory for the bodies of open requests.</summary>
-    public BodyRoom Bodies { get; init; } = new();
+    /// <summary>Receives the bodies of requests.</summary>
+    public BodyReceiver Bodies => field ??= new BodyReceiver(Budgets);
 
-    /// <summary>The memory for long answers that are on their way.</summary>
-    public AnswerRoom Answers { get; init; } = new();
+    /// <summary>How long a client may keep memory that others lack, without the time for its response's length.</summary>
+    public TimeSpan LongestStall { get; set; } = TimeSpan.FromMinutes(1);
 
     /// <summary>Keeps other sites' pages away; null when whoever has no token is kept away.</summary>
     public BrowserGuard? Browsers { get; init; }

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Security;
 
 namespace RaftCluster.Node.Http;
 
@@ -14,4 +15,7 @@ internal interface IOtherProtocol
     /// <summary>Tells a refusal in its own way, if the client would not understand that of the HTTP API.</summary>
     /// <returns>Whether it did.</returns>
     bool TryRefuse(HttpContext http, Problem problem);
+
+    /// <summary>By what its client says who it is.</summary>
+    Credentials CredentialsOf(HttpRequest request, NodeSecurity security);
 }

@@ -98,7 +98,10 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
         ?? (!caller.IsLimited || right <= Right.Monitor ? null : Limit is null ? caller.Beyond($"{call.Method} {Path}") : Limit(call, caller));
 
     private ValueTask ServeAsync(Call call) =>
-        (call.ReadOptions() ?? (IsOfCopies ? null : ServedBy.Refuse(call))) is { } problem
+        (call.ReadOptions() ?? (IsOfCopies ? null : ServedBy.Refuse(call)) ?? Reserve(call)) is { } problem
             ? call.RefuseAsync(problem)
             : Verbs[call.Verb].Answer(call);
+
+    private Problem? Reserve(Call call) =>
+        Verbs[call.Verb].StaysOpen || call.Options.Wait > OpenRequests.LongWait ? OpenRequests.ReserveStream(call) : null;
 }

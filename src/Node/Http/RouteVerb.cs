@@ -11,6 +11,12 @@ internal sealed record RouteVerb(string Verb, Handler Answer, Func<EndpointSpec>
 {
     public bool IsHead => Verb == "HEAD";
 
+    /// <summary>Whether its requests may stay open for long: streams, long polls and waiters.</summary>
+    public bool StaysOpen { get; init; }
+
+    /// <summary>Marks a verb whose requests may stay open. It needs a case in <c>chaos flood</c>.</summary>
+    public static RouteVerb Open(RouteVerb verb) => verb with { StaysOpen = true };
+
     public static RouteVerb Get(Handler answer, Func<EndpointSpec> describe) => new("GET", answer, describe, HasHead: true);
 
     public static RouteVerb GetWithoutHead(Handler answer, Func<EndpointSpec> describe) => new("GET", answer, describe);

@@ -99,7 +99,7 @@ internal static class Routes
     private static readonly Route _lock = new(
         "/v1/locks/{name}",
         Get(ReadLock.AnswerAsync, LockSpec.Get),
-        Put(AcquireLock.AnswerAsync, LockSpec.Acquire),
+        Open(Put(AcquireLock.AnswerAsync, LockSpec.Acquire)),
         Delete(ReleaseLock.AnswerAsync, LockSpec.Release))
     { ToRead = Permissions.Read, ToWrite = Permissions.Write, Limit = EarlyRefusal.OfLock };
 
@@ -114,7 +114,7 @@ internal static class Routes
         Put(Audited.As("site.put", SitePut.AnswerAsync), SiteSpec.Put),
         Delete(Audited.As("site.remove", SiteDelete.AnswerAsync), SiteSpec.Delete));
 
-    private static readonly Route _siteChanges = new("/v1/sites/{name}/changes", GetWithoutHead(SiteFeed.AnswerAsync, SiteSpec.Follow))
+    private static readonly Route _siteChanges = new("/v1/sites/{name}/changes", Open(GetWithoutHead(SiteFeed.AnswerAsync, SiteSpec.Follow)))
     { ForSites = SiteAccess.OfChanges };
 
     private static readonly Route _siteCompare = new(
@@ -126,12 +126,12 @@ internal static class Routes
         Delete(Audited.As("member.remove", ChangeMembers.RemoveAsync), MemberSpec.Remove));
 
     /// <summary>The change feed: its answers have no end.</summary>
-    public static Route Changes { get; } = new("/v1/changes", Get(ReadChanges.AnswerAsync, FeedSpec.Follow))
+    public static Route Changes { get; } = new("/v1/changes", Open(Get(ReadChanges.AnswerAsync, FeedSpec.Follow)))
     { ToRead = Permissions.Read, Limit = EarlyRefusal.OfFeed };
 
     /// <summary>A document's WebSocket: it has no end either.</summary>
     public static Route Document { get; } = new(
-        "/v1/documents/{table}/{name}", GetWithoutHead(OpenDocument.AnswerAsync, DocumentSpec.Open))
+        "/v1/documents/{table}/{name}", Open(GetWithoutHead(OpenDocument.AnswerAsync, DocumentSpec.Open)))
     { ToRead = Permissions.Read, Limit = EarlyRefusal.OfTable };
 
     private static readonly Route _console = new("/ui/{file}", Get(ConsoleFile.AnswerAsync, ConsoleSpec.GetFile))
@@ -143,7 +143,7 @@ internal static class Routes
     private static readonly Route[] _fixed =
     [
         Changes,
-        new("/v1/snapshot", GetWithoutHead(Audited.As("backup", SendBackup.AnswerAsync), HistorySpec.BackUp)),
+        new("/v1/snapshot", Open(GetWithoutHead(Audited.As("backup", SendBackup.AnswerAsync), HistorySpec.BackUp))),
         new("/v1/compact", Post(Audited.As("compact", CompactHistory.AnswerAsync), HistorySpec.Compact)),
         new("/v1/conflicts", Get(ConflictList.AnswerAsync, ConflictSpec.List))
         { ToRead = Permissions.Read, Limit = ConflictList.Limit },

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Routing;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine.Copies;
@@ -24,7 +25,7 @@ internal sealed record CopyParts(
     public CopyClock Clock { get; } = new(Time, Options.MaxClockSkew);
 
     /// <summary>The memory for long records.</summary>
-    public RecordMemory Memory { get; } = new(Options.RecordBytes);
+    public MemoryBudget Memory => Options.RecordMemory;
 
     /// <summary>The rate of comparisons and sweeps.</summary>
     public SharedRate ComparePace { get; } = new(Options.CompareRate, Time);

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Routing;
 
@@ -6,14 +7,16 @@ namespace RaftCluster.Node.Leaderless;
 
 /// <summary>The ways to the other copies.</summary>
 internal sealed class CopyPeers(
-    ICopyHolders holders, FolderGuard guard, TableRouter tables, Layouts layouts, TimeProvider time)
+    ICopyHolders holders, FolderGuard guard, TableRouter tables, Layouts layouts, TimeProvider time,
+    MemoryBudget memory)
 {
     private readonly ConcurrentDictionary<(string, PeerChannel), HolderQueue> _queues = new();
 
     /// <summary>The queue to a node.</summary>
     public HolderQueue To(string node, PeerChannel channel) => _queues.TryGetValue((node, channel), out var queue)
         ? queue
-        : _queues.GetOrAdd((node, channel), new HolderQueue(node, channel, holders, guard, tables, layouts, time));
+        : _queues.GetOrAdd(
+            (node, channel), new HolderQueue(node, channel, holders, guard, tables, layouts, time, memory));
 
     /// <summary>Asks another copy.</summary>
     /// <returns>The answer; null when none came.</returns>

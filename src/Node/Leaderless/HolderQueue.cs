@@ -1,3 +1,4 @@
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Routing;
@@ -22,9 +23,10 @@ internal sealed class HolderQueue
     private const int MostPerFrame = 4 << 20;
     private const int MostRequests = 1024;
 
-    /// <summary>Records stay here after their request has ended, and has given its share of memory back.</summary>
-    private static readonly long _mostWaiting =
-        Math.Min(64 << 20, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 16);
+    private const int MostWaiting = 64 << 20;
+
+    /// <summary>It reserves in such steps, and nothing for the first, so short requests never ask the budget.</summary>
+    private const int MemoryStep = 256 << 10;
 
     /// <summary>After a failure requests wait for so long, and are tried together: each attempt costs more than a request.</summary>
     private static readonly TimeSpan _rest = TimeSpan.FromMilliseconds(50);
@@ -49,6 +51,9 @@ internal sealed class HolderQueue
     private readonly ITimer _watch;
     private readonly Lock _gate = new();
     private readonly Queue<Pending> _waiting = new();
+
+    /// <summary>Records stay here after their request has ended, and has given its own reservation back.</summary>
+    private readonly Reservation _memory;
     private List<Pending>? _underWay;
     private long _waitingBytes;
     private bool _isDue;
@@ -58,10 +63,11 @@ internal sealed class HolderQueue
 
     /// <summary>Makes the queue to a node.</summary>
     public HolderQueue(string to, PeerChannel channel, ICopyHolders holders, FolderGuard guard, TableRouter tables,
-        Layouts layouts, TimeProvider time)
+        Layouts layouts, TimeProvider time, MemoryBudget memory)
     {
         (_to, _channel, _holders, _guard, _tables, _time) = (to, channel, holders, guard, tables, time);
         _layouts = layouts;
+        _memory = memory.Open(owner: $"{to}/{channel}");
         // The timers outlive the request that came first, and must not keep its trace.
         using var detached = ExecutionContext.SuppressFlow();
         _starter = time.CreateTimer(_ => Start(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
@@ -85,7 +91,7 @@ internal sealed class HolderQueue
         bool hasRoom, isWell;
         lock (_gate)
         {
-            (hasRoom, isWell) = (_waiting.Count == 0 || _waitingBytes + request.Length <= _mostWaiting, IsWell);
+            (hasRoom, isWell) = (_waiting.Count == 0 || TryReserve(_waitingBytes + request.Length), IsWell);
             if (hasRoom)
             {
                 Enqueue(new Pending(request, waiter, copy));
@@ -106,9 +112,17 @@ internal sealed class HolderQueue
         Send(taken);
     }
 
+    private bool TryReserve(long bytes) => bytes <= MostWaiting && _memory.TryResize(bytes / MemoryStep * MemoryStep);
+
+    private void AddWaiting(long bytes)
+    {
+        _waitingBytes += bytes;
+        _memory.Resize(_waitingBytes / MemoryStep * MemoryStep);
+    }
+
     private void Enqueue(in Pending pending)
     {
-        _waitingBytes += pending.Request.Length;
+        AddWaiting(pending.Request.Length);
         _waiting.Enqueue(pending);
     }
 
@@ -146,7 +160,7 @@ internal sealed class HolderQueue
             taken.Add(_waiting.Dequeue());
         }
 
-        _waitingBytes -= bytes;
+        AddWaiting(-bytes);
         _isDue = _waiting.Count > 0;
         _watch.Change(_late, Timeout.InfiniteTimeSpan);
         return _underWay = taken;
@@ -234,7 +248,7 @@ internal sealed class HolderQueue
             while (answers is null && _waiting.Count > 1 && (_waiting.Count > MostRequests || _waitingBytes > MostPerFrame))
             {
                 taken.Add(_waiting.Dequeue());
-                _waitingBytes -= taken[^1].Request.Length;
+                AddWaiting(-taken[^1].Request.Length);
             }
 
             return Take();

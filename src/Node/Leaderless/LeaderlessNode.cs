@@ -1,4 +1,5 @@
 using RaftCluster.Node.Backups;
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Routing;
 using RaftCluster.StateMachine;
@@ -40,8 +41,8 @@ internal sealed class LeaderlessNode : ICopyDuties, IAsyncDisposable
         var gossip = new Gossip(options, holders, Tables, _own);
         var layouts = new Layouts(options.Node, new PlacementRows(store, options.Log), _own);
         var guard = new FolderGuard(options, holders, Tables, _own, gossip, layouts, logger);
-        _parts = new CopyParts(
-            options, Tables, _own, gossip, guard, new CopyPeers(holders, guard, Tables, layouts, time), layouts, time);
+        var peers = new CopyPeers(holders, guard, Tables, layouts, time, options.QueueMemory);
+        _parts = new CopyParts(options, Tables, _own, gossip, guard, peers, layouts, time);
         _entropy = new AntiEntropy(_parts, logger);
         _handOff = new HandOff(_parts, _entropy.Demand);
         var transition = new Transition(_parts, _entropy);
@@ -114,7 +115,7 @@ internal sealed class LeaderlessNode : ICopyDuties, IAsyncDisposable
     public DropBarrier Drops => new(_parts);
 
     /// <summary>The memory for long records.</summary>
-    public RecordMemory Memory => _parts.Memory;
+    public MemoryBudget Memory => _parts.Memory;
 
     /// <summary>What it counts.</summary>
     public CopyMeasures Measures => _parts.Measures;
@@ -173,7 +174,6 @@ internal sealed class LeaderlessNode : ICopyDuties, IAsyncDisposable
 
         await _handOff.DisposeAsync();
         await _own.DisposeAsync();
-        _parts.Memory.Dispose();
     }
 
     /// <summary>Gets the rows of all tables without a leader ready for a backup.</summary>

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Space;
 
@@ -38,8 +39,11 @@ internal sealed record LeaderlessOptions(string Node, string Data)
     /// <summary>How far clocks may differ.</summary>
     public TimeSpan MaxClockSkew { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>How many bytes of long records requests may hold together.</summary>
-    public int RecordBytes { get; init; } = RecordMemory.OfNode;
+    /// <summary>The budget for long records that requests work on.</summary>
+    public MemoryBudget RecordMemory { get; init; } = new NodeBudgets().LeaderlessRecords;
+
+    /// <summary>The budget for requests that wait to be sent to other replicas.</summary>
+    public MemoryBudget QueueMemory { get; init; } = new NodeBudgets().ReplicaQueues;
 
     /// <summary>Whether the disk is below its reserve.</summary>
     public Func<bool> IsDiskLow { get; init; } = static () => false;

@@ -34,7 +34,7 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
         options = options.R == 1 && !Partitions.ArePlaced(table) && all.Own >= 0 && transition.IsWanted(all)
             ? new RowOptions(R: 2, Sloppy: true)
             : options;
-        using var share = new RecordShare(parts.Memory, table.Definition.Conflicts, copy.LengthOf(place));
+        using var share = new RecordReservation(parts.Memory, table.Definition.Conflicts, copy.LengthOf(place));
         if (await GatherAsync(copy, place, options, isWrite: false, share, cancellation).ConfigureAwait(false)
             is not { } gathered)
         {
@@ -68,7 +68,7 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
 
         options = options.In(table);
         var stated = table.Definition.Conflicts == ConflictRule.Merge ? wanted.MergedLength : 0;
-        using var share = new RecordShare(parts.Memory, table.Definition.Conflicts, copy.LengthOf(place) + stated);
+        using var share = new RecordReservation(parts.Memory, table.Definition.Conflicts, copy.LengthOf(place) + stated);
         if (await GatherAsync(copy, place, options, isWrite: true, share, cancellation).ConfigureAwait(false)
             is not { } gathered)
         {
@@ -153,7 +153,7 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
         }
 
         options = options.In(table);
-        using var share = new RecordShare(parts.Memory, table.Definition.Conflicts, copy.LengthOf(place));
+        using var share = new RecordReservation(parts.Memory, table.Definition.Conflicts, copy.LengthOf(place));
         if (await GatherAsync(copy, place, options, isWrite: true, share, cancellation).ConfigureAwait(false)
             is not { } gathered)
         {
@@ -203,7 +203,7 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
 
     private VersionedWrite Begin(TableDefinition table, WantedWrite wanted, byte[] place)
     {
-        var write = new VersionedWrite(table, wanted, parts.Clock, parts.Memory.MostItems);
+        var write = new VersionedWrite(table, wanted, parts.Clock, RecordReservation.MostItems(parts.Memory));
         if (wanted.Context is not { } context)
         {
             return write;
@@ -221,7 +221,7 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
 
     /// <summary>Asks the copies once there is memory for their records; null when there was none in time.</summary>
     private async ValueTask<QuorumRecords?> GatherAsync(
-        LocalCopy copy, byte[] place, RowOptions options, bool isWrite, RecordShare share,
+        LocalCopy copy, byte[] place, RowOptions options, bool isWrite, RecordReservation share,
         CancellationToken cancellation)
     {
         while (await share.TakeAsync(cancellation).ConfigureAwait(false))
@@ -239,7 +239,7 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
 
     /// <summary>The row with what all copies within reach have; null when it can't be read.</summary>
     private async ValueTask<RowVersions?> GatherAllAsync(
-        LocalCopy copy, byte[] place, QuorumRecords gathered, RecordShare share, CancellationToken cancellation)
+        LocalCopy copy, byte[] place, QuorumRecords gathered, RecordReservation share, CancellationToken cancellation)
     {
         var all = await quorums.GatherAsync(
             copy, place, new RowOptions(R: RowOptions.All, Sloppy: true), isWrite: false, share, cancellation)

@@ -67,7 +67,7 @@ internal sealed partial class LocalCopy : IAsyncDisposable
         CopyStore? store = null;
         try
         {
-            var cache = Math.Min(64 << 20, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 16);
+            var cache = MemoryPlan.OfProcess.ReplicaCache;
             store = CopyStore.Open(
                 Path.Combine(folder, "rows"),
                 new RowStoreOptions { BlockCacheBytes = cache, WriteBufferBytes = 16 << 20, BackgroundJobs = 1 });

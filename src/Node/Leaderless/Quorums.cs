@@ -29,7 +29,7 @@ internal sealed class Quorums(CopyParts parts, HandOff handOff)
     /// <param name="cancellation">Ends the wait.</param>
     /// <returns>The records of those that answered: fewer than needed when the others are out of reach.</returns>
     public async ValueTask<QuorumRecords> GatherAsync(
-        LocalCopy copy, byte[] place, RowOptions options, bool isWrite, RecordShare share,
+        LocalCopy copy, byte[] place, RowOptions options, bool isWrite, RecordReservation share,
         CancellationToken cancellation)
     {
         var partition = CopyKey.PartitionOf(place);
@@ -135,7 +135,7 @@ internal sealed class Quorums(CopyParts parts, HandOff handOff)
 
     /// <summary>Asks stand-ins, since too few holders have answered a sloppy request.</summary>
     private async ValueTask<QuorumRecords> AddStraysAsync(
-        LocalCopy copy, byte[] place, QuorumRecords gathered, bool isWrite, RecordShare share,
+        LocalCopy copy, byte[] place, QuorumRecords gathered, bool isWrite, RecordReservation share,
         CancellationToken cancellation)
     {
         var canGoOn = isWrite || gathered.IsEnough;

@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Leaderless;
 /// <param name="mine">The record whose hash the request has.</param>
 /// <param name="share">The memory for the records; null when they are short.</param>
 internal sealed class ReadRound(
-    Quorum quorum, CopyPeers peers, CopyRequest request, ReadOnlyMemory<byte> mine, RecordShare? share = null)
+    Quorum quorum, CopyPeers peers, CopyRequest request, ReadOnlyMemory<byte> mine, RecordReservation? share = null)
     : Round(quorum)
 {
     private readonly int[] _order = peers.Order(quorum.All, PeerChannel.CopyReads);
@@ -46,7 +46,7 @@ internal sealed class ReadRound(
     {
         if (answer is { IsDone: true } told && Quorum.Trusts(told.Completeness) && Quorum.All.IsFrom(copy, told))
         {
-            if (told.Record.Length > RecordMemory.Short
+            if (told.Record.Length > RecordReservation.Short
                 && (Task.IsCompleted || share?.TryCover(told.Record.Length) == false))
             {
                 TrySetResult();

@@ -39,7 +39,7 @@ internal sealed class RowPages(CopyParts parts, CopyServer server)
             CopyKey.Of(table.Created, keys.Start.Span), keys.End.IsEmpty ? PlaceRange.Of(table.Created).To : CopyKey.Of(table.Created, keys.End.Span), descending);
         var copy = await parts.OpenAsync(table, cancellation).ConfigureAwait(false);
         var length = Partitions.ArePlaced(table) ? CopyPage.MostBytes : CopyPage.LengthOf(copy, range);
-        using var share = new RecordShare(parts.Memory, table.Definition.Conflicts, length);
+        using var share = new RecordReservation(parts.Memory, table.Definition.Conflicts, length);
         while (await share.TakeAsync(cancellation).ConfigureAwait(false))
         {
             var (pages, refusal) = await AskAsync(table, range, options, share, cancellation).ConfigureAwait(false);
@@ -73,7 +73,7 @@ internal sealed class RowPages(CopyParts parts, CopyServer server)
     /// <returns>A page for each copy that counts, without the records that this node's page has; or why there are too
     /// few.</returns>
     public async ValueTask<(List<CopyPage>? Pages, RowOutcome? Refusal)> AskAsync(
-        Table table, PlaceRange range, RowOptions options, RecordShare? share, CancellationToken cancellation)
+        Table table, PlaceRange range, RowOptions options, RecordReservation? share, CancellationToken cancellation)
     {
         var copy = await parts.OpenAsync(table, cancellation).ConfigureAwait(false);
         if (parts.Check(table, options) is { } beyond)
@@ -114,7 +114,7 @@ internal sealed class RowPages(CopyParts parts, CopyServer server)
     }
 
     private async Task<List<CopyPage>> GatherAsync(
-        Quorum quorum, CopyPage own, List<CopyPage> pages, RecordShare? share, CancellationToken cancellation)
+        Quorum quorum, CopyPage own, List<CopyPage> pages, RecordReservation? share, CancellationToken cancellation)
     {
         var others = new Queue<string>(parts.Peers.Order(quorum.All, PeerChannel.CopyReads).Select(at => quorum.All.Nodes[at]));
         var asked = new List<(string Node, Task<CopyPage?> Page)>();
@@ -171,7 +171,7 @@ internal sealed class RowPages(CopyParts parts, CopyServer server)
             if (parts.Measures.Read(record) is { } read && ShownRow.Live(read, now) is [var row, ..])
             {
                 // The page outlives its share of the memory, so it must not keep the other versions of a long record.
-                var isLong = record.Length - row.Value.Length > RecordMemory.Short;
+                var isLong = record.Length - row.Value.Length > RecordReservation.Short;
                 shown.Add((place[CopyKey.TableLength..], isLong ? row with { Value = row.Value.ToArray() } : row));
             }
             else

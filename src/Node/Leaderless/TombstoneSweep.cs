@@ -1,5 +1,6 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Storage;
 using RaftCluster.StateMachine.Storage.Copies;
 
 namespace RaftCluster.Node.Leaderless;
@@ -16,7 +17,7 @@ internal sealed class TombstoneSweep(CopyParts parts, CopyServer server)
     /// <summary>
     /// The most tombstones that a pass marks. They take eight bytes each, and two passes' are in memory.
     /// </summary>
-    private static readonly long _mostMarks = Math.Min(8 << 20, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 512);
+    private static readonly long _mostMarks = MemoryPlan.OfProcess.SweepMarks;
 
     private List<ulong> _marks = [];
     private long _markedIn;

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Leases;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Leases;
 
@@ -17,7 +18,7 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
     private long _removed;
 
     /// <summary>A quarter of what the process may use, and at most 1 GiB.</summary>
-    public static long DefaultBudget => Math.Min(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 4, 1 << 30);
+    public static long DefaultBudget => MemoryPlan.OfProcess.Consensus;
 
     /// <summary>The memory for the keys of one step, and of leases that end together.</summary>
     public static long Step => LeaseRecord.MaximumRows * RemovalMemory.OfLeasedRow(0);

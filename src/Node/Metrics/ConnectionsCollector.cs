@@ -1,8 +1,9 @@
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Connections;
 
 namespace RaftCluster.Node.Metrics;
 
-/// <summary>The connections at both ports, and how many files may be open.</summary>
+/// <summary>The connections at both ports, how many files may be open, and the use of the budgets.</summary>
 internal sealed class ConnectionsCollector(NodeConnections connections) : ICollector
 {
     /// <inheritdoc/>
@@ -17,6 +18,14 @@ internal sealed class ConnectionsCollector(NodeConnections connections) : IColle
         }
 
         sheet.Set(Series.OpenFilesLimit, connections.Limits.Files);
+        foreach (var pool in connections.Budgets.All)
+        {
+            var isMemory = pool.Unit == BudgetUnit.Bytes;
+            sheet.Set(isMemory ? Series.BudgetBytes : Series.BudgetFiles, pool.Used, pool.Name);
+            sheet.Set(isMemory ? Series.BudgetMaximumBytes : Series.BudgetMaximumFiles, pool.Limit, pool.Name);
+            sheet.Count(Series.BudgetRejections, pool.Rejected, pool.Name);
+        }
+
         return default;
     }
 }

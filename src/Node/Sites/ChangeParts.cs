@@ -22,6 +22,9 @@ internal sealed class ChangeParts(long mostBytes)
     /// <summary>The changes behind the full parts, without those that are staged.</summary>
     public ReadOnlyMemory<byte> Rest => _open.WrittenMemory;
 
+    /// <summary>How many bytes of changes it holds.</summary>
+    public long Bytes => _open.WrittenCount + _full.Sum(static part => (long)part.Changes.Length);
+
     /// <summary>Adds a change of a row.</summary>
     public void Add(IRowReader rows, SiteChange change, SharedRecord record)
     {

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using System.Text;
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
@@ -37,6 +38,9 @@ internal sealed record LocalSite(
 
     /// <summary>The tables that a site shares with this one, as it said last; null until it was heard.</summary>
     public Func<string, ImmutableArray<ToldTable>?> ToldBy { get; init; } = static _ => null;
+
+    /// <summary>The budget for rows that are gathered while tables are copied.</summary>
+    public MemoryBudget Transfers { get; init; } = new NodeBudgets().SiteTransfers;
 
     /// <summary>The cluster's clock, in microseconds since 1970.</summary>
     public long Now => SharedChanges.Now(Consensus.Clock);

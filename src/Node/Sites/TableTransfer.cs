@@ -22,7 +22,7 @@ internal sealed class TableTransfer(
     private const int MostGathered = 32 << 20;
 
     private readonly ChangeParts _gathered =
-        new(Math.Min(MostGathered, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 12 / links));
+        new(Math.Min(MostGathered, local.Transfers.Maximum / links));
 
     private readonly List<SiteChange> _forgotten = [];
     private HistoryMark? _mark;
@@ -60,6 +60,8 @@ internal sealed class TableTransfer(
             _isFirst ??= here.TrueForAll(table => rows.SizeOf(table.Name).Rows == 0);
         }
 
+        // A copy must go on whatever clients do, so they give way to it.
+        using var memory = local.Transfers.Open();
         while (_table < copies.Count)
         {
             // The next page comes while the last one is applied.
@@ -78,6 +80,7 @@ internal sealed class TableTransfer(
             }
 
             Gather(page, tables[_table]);
+            memory.Resize(_gathered.Bytes);
             _mark = page.Head.Last;
             (_table, _after) = page.Head.After is { } after ? (_table, after) : (_table + 1, []);
         }

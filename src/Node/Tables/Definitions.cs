@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Collections.Frozen;
 using System.Text;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Tables;
 
@@ -26,7 +27,7 @@ internal sealed class Definitions
     private long _live;
 
     /// <summary>The budget of all definitions. In memory, columns take several times their text.</summary>
-    public long Most { get; set; } = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 32;
+    public long Most { get; set; } = MemoryPlan.OfProcess.Definitions;
 
     /// <summary>How much of the budget the tables that exist take.</summary>
     public static long BytesIn(IRowReader rows)

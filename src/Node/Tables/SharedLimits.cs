@@ -1,6 +1,7 @@
 using System.Text.Json;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Json;
+using RaftCluster.StateMachine.Storage;
 using RaftCluster.StateMachine.Versions;
 using RaftCluster.StateMachine.Versions.Merging;
 
@@ -13,7 +14,7 @@ namespace RaftCluster.Node.Tables;
 internal static class SharedLimits
 {
     /// <summary>The columns, elements and members of a row: 64 for each MiB of the heap, as without a leader.</summary>
-    public static long MostItems { get; } = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes >> 14;
+    public static long MostItems { get; } = MemoryPlan.OfProcess.MergedItems;
 
     /// <summary>Refuses a whole row.</summary>
     public static Fault? CheckRow(TableDefinition definition, JsonElement row, long most) =>

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text;
 using System.Text.Json;
 using System.Text.Unicode;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Tables;
 
@@ -26,7 +27,7 @@ internal static class StrictJson
     /// The most values, names and brackets. A parsed document takes 12 bytes for each, in a buffer that doubles, and
     /// the pool keeps every size of that buffer for each thread.
     /// </summary>
-    private static readonly long _mostTokens = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 48 / 12;
+    private static readonly long _mostTokens = MemoryPlan.OfProcess.JsonTokens;
 
     /// <summary>What the JSON of a request may be: no comments, no comma too many.</summary>
     public static JsonDocumentOptions Options { get; } = new() { MaxDepth = MaximumDepth + 8 };

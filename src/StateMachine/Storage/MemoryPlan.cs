@@ -24,8 +24,11 @@ public sealed record MemoryPlan(long Heap)
     /// <summary>The definitions of all tables, as they are stored.</summary>
     public long Definitions => Heap / 32;
 
-    /// <summary>The program's own objects, and garbage.</summary>
-    public long Program => Heap / 12;
+    /// <summary>The program's own objects.</summary>
+    public long Program => Heap / 24;
+
+    /// <summary>The newest events of the change feed, which an option sets.</summary>
+    public long FeedBuffer { get; init; } = 16 * MiB;
 
     /// <summary>Proposing, replicating and applying entries. No request can reserve any of it.</summary>
     public long Consensus => Math.Min(Heap / 4, 1024 * MiB);
@@ -34,8 +37,10 @@ public sealed record MemoryPlan(long Heap)
     /// What is left for all that clients can multiply. It is at most half of the heap, because the garbage collector
     /// needs free space in proportion to the live objects.
     /// </summary>
-    public long Requests =>
-        Math.Min(Heap / 2, Heap - RowCache - ReplicaCache - FileIndexes - Definitions - Program - Consensus);
+    public long Requests => Math.Clamp(
+        Heap - RowCache - ReplicaCache - FileIndexes - Definitions - Program - FeedBuffer - Consensus,
+        Heap / 8,
+        Heap / 2);
 
     /// <summary>The most values, names and brackets of one JSON body. A parsed one takes 12 bytes.</summary>
     public long JsonTokens => Heap / 48 / 12;

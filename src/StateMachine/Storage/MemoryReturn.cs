@@ -16,7 +16,7 @@ public static class MemoryReturn
 
     private const int LargeObjectHeap = 3;
 
-    private static readonly long _muchGarbage = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 8;
+    private static readonly long _muchGarbage = MemoryPlan.OfProcess.Heap / 8;
 
     private static readonly Lock _collecting = new();
 

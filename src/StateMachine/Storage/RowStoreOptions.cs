@@ -9,8 +9,7 @@ public sealed record RowStoreOptions
     /// The most bytes of row data kept in memory for reads. The default is an eighth of the memory that the process may
     /// use, and at most 256 MiB.
     /// </summary>
-    public long BlockCacheBytes { get; init; } = Math.Min(
-        256 * Mebibyte, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 8);
+    public long BlockCacheBytes { get; init; } = MemoryPlan.OfProcess.RowCache;
 
     /// <summary>
     /// The most bytes of changes that one entry holds in memory, and the most bytes of its values and answers; 16 MiB

@@ -2,8 +2,8 @@ using System.Net;
 using System.Net.Http.Json;
 using System.Text;
 using System.Text.Json;
-using RaftCluster.Node.Http;
 using RaftCluster.Tests.EndToEnd.Cluster;
+using RaftCluster.Tests.Node.Budgets;
 using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Node.Etcd;
@@ -98,7 +98,7 @@ public sealed class ElectionTests : IAsyncLifetime
     [InlineData(false)]
     public async Task Observer_holds_room_for_a_long_value_until_it_has_read_it(bool isLongAtFirst)
     {
-        var (room, text) = (((HttpServices)_node.Services).Answers, new string('v', 1 << 20));
+        var (room, text) = (_node.Services.Budgets.Responses, new string('v', 1 << 20));
         await _node.PutAsync("e/1", isLongAtFirst ? text : "short");
         using var lines = await ObserveAsync();
         if (!isLongAtFirst)
@@ -107,27 +107,27 @@ public sealed class ElectionTests : IAsyncLifetime
             await _node.PutAsync("e/1", text);
         }
 
-        await Eventually.HoldsAsync("the value holds room", () => room.Most - room.Free >= text.Length);
+        await Eventually.HoldsAsync("the value holds room", () => room.Used >= text.Length);
 
         Assert.Equal(text, await NextAsync(lines));
-        await Eventually.HoldsAsync("the room is back", () => room.Free == room.Most);
+        await Eventually.HoldsAsync("the room is back", () => room.Used == 0);
     }
 
     [Fact]
     public async Task Observer_gets_all_values_in_order_once_there_is_room_again()
     {
-        var (room, text) = (((HttpServices)_node.Services).Answers, new string('v', 100_000));
+        var (room, text) = (_node.Services.Budgets.Responses, new string('v', 100_000));
         await _node.PutAsync("e/1", "first");
         using var lines = await ObserveAsync();
         Assert.Equal("first", await NextAsync(lines));
-        room.Take(room.Most);
+        var others = room.Fill();
 
         await _node.PutAsync("e/1", "short");
         await _node.PutAsync("e/1", text);
         await _node.PutAsync("e/1", "last");
 
         Assert.Equal("short", await NextAsync(lines));
-        room.Return(room.Most);
+        others.Dispose();
         Assert.Equal((text, "last"), (await NextAsync(lines), await NextAsync(lines)));
     }
 

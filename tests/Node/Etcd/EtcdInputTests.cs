@@ -1,6 +1,5 @@
 using Google.Protobuf;
 using RaftCluster.Node.Configuration;
-using RaftCluster.Node.Connections;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Wire;
 using RaftCluster.Node.Rpc;
@@ -78,15 +77,8 @@ public sealed class EtcdInputTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Long_messages_that_do_not_arrive_take_no_more_room_than_there_is()
+    public async Task The_longest_request_passes_in_pieces()
     {
-        var room = new BodyRoom(100, TimeSpan.FromMinutes(1));
-        Assert.True(room.TryTake(60));
-        Assert.False(room.TryTake(60));
-        room.Return(60);
-        Assert.True(room.TryTake(100));
-
-        // And where they do arrive, the longest request passes in pieces.
         var frame = GrpcFrames.Frame(Put(NodeOptions.UsualEtcdMaxRequest - 20).ToByteArray());
         await using var stream = await new EtcdClient(_node).OpenAsync("KV/Put");
         foreach (var part in frame.Chunk(400_000))

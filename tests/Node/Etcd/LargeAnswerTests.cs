@@ -1,9 +1,9 @@
-using RaftCluster.Node.Connections;
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Wire;
-using RaftCluster.Node.Http;
 using RaftCluster.Node.Rpc;
 using RaftCluster.Tests.EndToEnd.Cluster;
+using RaftCluster.Tests.Node.Budgets;
 using RaftCluster.Tests.Node.Http;
 using static RaftCluster.Tests.Node.Etcd.Requests;
 
@@ -19,7 +19,7 @@ public sealed class LargeAnswerTests : IAsyncLifetime
     private TestNode _node = null!;
     private EtcdClient _client = null!;
 
-    private AnswerRoom Room => ((HttpServices)_node.Services).Answers;
+    private MemoryBudget Pool => _node.Services.Budgets.Responses;
 
     public async ValueTask InitializeAsync()
     {
@@ -36,7 +36,7 @@ public sealed class LargeAnswerTests : IAsyncLifetime
     public async Task Keys_and_counts_need_no_memory_for_values(bool isSorted)
     {
         var target = isSorted ? RangeRequest.Types.SortTarget.Mod : RangeRequest.Types.SortTarget.Key;
-        Leave(0);
+        using var others = Pool.Leave(0);
         var keys = new RangeRequest(Range("a", "b")) { KeysOnly = true, SortTarget = target };
         var count = new RangeRequest(Range("a", "b")) { CountOnly = true, SortTarget = target };
 
@@ -53,13 +53,15 @@ public sealed class LargeAnswerTests : IAsyncLifetime
     {
         var request = new RangeRequest(Range("a", "b")) { Limit = 5, SortOrder = RangeRequest.Types.SortOrder.Descend };
         var held = await _client.CallAsync<RangeResponse>("KV/Range", request);
-        await Eventually.HoldsAsync("the answer gave its room back", () => Room.TryTake(Room.Most - (9 * MiB)));
+        await Eventually.HoldsAsync("the answer gave its room back", () => Pool.Used == 0);
+        using var others = Pool.Leave(9 * MiB);
 
         var json = await _node.SendAsync("POST", "/v3/kv/range", GatewayJson.Format(request));
 
         Assert.Equal((5, 6, true, "a5"), (held.Kvs.Count, held.Count, held.More, held.Kvs[0].Key.ToStringUtf8()));
         Assert.True(held.Equals(GatewayJson.Parse(json.Text, RangeResponse.Descriptor)));
-        await Eventually.HoldsAsync("the answer gave its room back", () => Room.TryTake(5 * MiB));
+        await Eventually.HoldsAsync("the answer gave its room back", () => Pool.Used == others.Amount);
+        Assert.True(others.TryGrow(5 * MiB));
         Assert.True(held.Equals(await _client.CallAsync<RangeResponse>("KV/Range", request)));
     }
 
@@ -86,23 +88,23 @@ public sealed class LargeAnswerTests : IAsyncLifetime
     [Fact]
     public void An_answer_beyond_all_memory_is_refused_with_the_limit()
     {
-        var room = new AnswerRoom(8 * MiB);
-        var budget = new AnswerBudget(room, isJson: false);
+        var room = new MemoryBudget("responses", 16 * MiB);
+        var budget = new ResponseMeter(room.Open("first"), isJson: false);
 
         Assert.Null(budget.Spend(4 * MiB));
         var refusal = budget.Spend(1)!;
 
         Assert.Equal(StatusCode.ResourceExhausted, refusal.Code);
         Assert.Contains("more than 4", refusal.Text, StringComparison.Ordinal);
-        Assert.Equal(EtcdStatus.TooManyRequests, new AnswerBudget(room, isJson: false).Spend(MiB));
+        Assert.Equal(EtcdStatus.TooManyRequests, new ResponseMeter(room.Open("first"), isJson: false).Spend(MiB));
         budget.Release();
-        Assert.True(room.TryTake(8 * MiB));
+        Assert.Equal(0, room.Used);
     }
 
     [Fact]
     public async Task A_write_whose_answer_gets_no_memory_is_not_done()
     {
-        Leave(4 * MiB);
+        using var others = Pool.Leave(4 * MiB);
 
         Assert.Equal(EtcdStatus.TooManyRequests, await _client.FailAsync("KV/Txn", Txn(Range("a", "b"))));
         Assert.Equal(EtcdStatus.TooManyRequests, await _client.FailAsync("KV/Txn", Txn(Range("a", "b"), Put("c"))));
@@ -150,7 +152,7 @@ public sealed class LargeAnswerTests : IAsyncLifetime
     [Fact]
     public async Task Fragments_stay_short_and_need_no_memory_for_their_whole_revision()
     {
-        Leave(4 * MiB);
+        using var others = Pool.Leave(4 * MiB);
         await using var watch = await _client.WatchAsync(
             new WatchCreateRequest { Key = Text("a"), RangeEnd = Text("b"), PrevKv = true, Fragment = true });
         await _client.CallAsync<DeleteRangeResponse>("KV/DeleteRange", Delete("a", "b"));
@@ -165,7 +167,7 @@ public sealed class LargeAnswerTests : IAsyncLifetime
     [Fact]
     public async Task A_watch_waits_for_memory_and_then_gets_its_revision_whole()
     {
-        Leave(4 * MiB);
+        using var others = Pool.Leave(4 * MiB);
         await using var watch = await _client.WatchAsync(
             new WatchCreateRequest { Key = Text("a"), RangeEnd = Text("b"), PrevKv = true });
         await watch.SendAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Text("c") } });
@@ -174,10 +176,7 @@ public sealed class LargeAnswerTests : IAsyncLifetime
         await _client.CallAsync<PutResponse>("KV/Put", Put("c"));
 
         Assert.Equal(other, (await watch.ReadAsync<WatchResponse>()).WatchId);
-        Room.Return(12 * MiB);
+        others.Resize(others.Amount - (12 * MiB));
         Assert.Equal(6, (await watch.ReadAsync<WatchResponse>()).Events.Count);
     }
-
-    /// <summary>Takes all memory for answers but some.</summary>
-    private void Leave(long bytes) => Assert.True(Room.TryTake(Room.Most - bytes));
 }

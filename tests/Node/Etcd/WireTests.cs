@@ -3,6 +3,7 @@ using System.Text;
 using CsCheck;
 using Google.Protobuf;
 using Microsoft.AspNetCore.Http;
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Connections;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Wire;
@@ -18,7 +19,7 @@ public sealed class WireTests
     private static readonly Gen<PutRequest> _puts = Gen.Select(_bytes, _bytes, Gen.Long, Gen.Bool).Select((key, value, lease, before) =>
         new PutRequest { Key = key, Value = value, Lease = lease, PrevKv = before });
 
-    private static readonly BodyRoom _room = new(2 << 20, TimeSpan.FromMinutes(1));
+    private static readonly BodyReceiver _room = new(new MemoryBudget("bodies", 8 << 20), TimeSpan.FromMinutes(1));
 
     [Fact]
     public void Messages_come_out_however_they_are_cut() => Gen.Select(_puts.Array[0, 5], Gen.Int[1, 50]).Seeded().Sample(
@@ -102,7 +103,8 @@ public sealed class WireTests
         var read = new List<PutRequest>();
         while (true)
         {
-            var (message, fault) = await GrpcFrames.ReadAsync(input, PutRequest.Parser, "", _room, CancellationToken.None);
+            var memory = new GrpcStream(new DefaultHttpContext(), _room, GrpcFrames.LongestMessage);
+            var (message, fault) = await GrpcFrames.ReadAsync(input, PutRequest.Parser, "", memory, CancellationToken.None);
             if (message is null)
             {
                 return (read, fault);

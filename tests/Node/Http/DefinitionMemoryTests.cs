@@ -3,6 +3,8 @@ using RaftCluster.Node.Api;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
+using RaftCluster.Tests.EndToEnd.Cluster;
+using RaftCluster.Tests.Node.Budgets;
 using RaftCluster.Tests.Node.Subscriptions;
 
 namespace RaftCluster.Tests.Node.Http;
@@ -100,7 +102,7 @@ public sealed class DefinitionMemoryTests : IAsyncLifetime
         var listed = new Result.TablesListed(2, 2, [.. Enumerable.Repeat((Find("a")!, default(TableSize?)), 100)]);
         var http = new DefaultHttpContext { Request = { Method = "GET" } };
         var call = new Call(http, api, RequestTarget.Of("/v1/tables"));
-        api.Answers.Take(api.Answers.Most);
+        using var others = api.Budgets.Responses.Fill();
 
         var before = GC.GetAllocatedBytesForCurrentThread();
         var shown = ReadTables.ShowAsync(call, listed);
@@ -109,14 +111,15 @@ public sealed class DefinitionMemoryTests : IAsyncLifetime
 
         Assert.Equal(503, call.Response.StatusCode);
         Assert.InRange(allocated, 0, 10 * Long);
-        api.Answers.Return(api.Answers.Most);
     }
 
     [Fact]
     public async Task List_of_tables_that_takes_the_last_room_is_answered()
     {
-        var room = ((HttpServices)_node.Services).Answers;
-        room.Take(room.Most - 1);
+        var length = (await _node.GetAsync("/v1/tables")).Text.Length;
+        var pool = _node.Services.Budgets.Responses;
+        await Eventually.HoldsAsync("the first list's memory is back", () => pool.Used == 0);
+        using var others = pool.Leave(length * 3 / 2);
 
         Assert.Equal(3, (await _node.GetAsync("/v1/tables")).Json.GetProperty("items").GetArrayLength());
     }

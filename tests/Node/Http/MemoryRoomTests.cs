@@ -2,11 +2,12 @@ using System.IO.Pipelines;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Connections;
-using RaftCluster.Node.Http;
 using RaftCluster.Node.Http.Conflicts;
 using RaftCluster.Node.Tables;
 using RaftCluster.Tests.EndToEnd.Cluster;
+using RaftCluster.Tests.Node.Budgets;
 
 namespace RaftCluster.Tests.Node.Http;
 
@@ -25,17 +26,16 @@ public sealed class MemoryRoomTests
     {
         await using var node = await TestNode.LeaderAsync();
         _ = await node.SendAsync("PUT", "/v1/tables/t", "{}");
-        var room = ((HttpServices)node.Services).Bodies;
-        var most = (BodyRoom.OfNode / 4 * 3) - (1 << 20);
+        var room = node.Services.Budgets.Bodies;
         var dense = $$"""{"a":[{{string.Join(',', new int[100_000])}}]}""";
-        Assert.True(room.TryTake(most));
+        var others = room.Leave(1 << 20);
 
         Assert.Equal(503, (await node.SendAsync("PUT", "/v1/tables/t/rows/a", dense)).Status);
         Assert.Equal(201, (await node.SendAsync("PUT", "/v1/tables/t/rows/b", $$"""{"a":"{{_long}}"}""")).Status);
 
-        room.Return(most);
+        others.Dispose();
         Assert.Equal(201, (await node.SendAsync("PUT", "/v1/tables/t/rows/a", dense)).Status);
-        await Eventually.HoldsAsync("the room is back", () => room.Taken == 0);
+        await Eventually.HoldsAsync("the room is back", () => room.Used == 0);
     }
 
     [Fact]
@@ -66,12 +66,12 @@ public sealed class MemoryRoomTests
               {"name":"n","type":"number","merge":"sum","default":0},
               {"name":"s","type":"string","default":"{{_long}}"}]}
             """);
-        var room = ((HttpServices)node.Services).Bodies;
-        await Eventually.HoldsAsync("the definition's room is back", () => room.Taken == 0);
-        Assert.True(room.TryTake(BodyRoom.OfNode / 4 * 3));
+        var room = node.Services.Budgets.Bodies;
+        await Eventually.HoldsAsync("the definition's room is back", () => room.Used == 0);
+        var others = room.Leave(0);
         Assert.Equal("overloaded", (await node.SendAsync(verb, target, body, "Content-Type: application/json")).Code);
 
-        room.Return(BodyRoom.OfNode / 4 * 3);
+        others.Dispose();
         var written = await node.SendAsync(verb, target, body, "Content-Type: application/json");
         Assert.True(written.Status is 200 or 201, written.Text);
     }
@@ -80,9 +80,8 @@ public sealed class MemoryRoomTests
     public async Task Long_bodies_are_refused_while_others_take_the_room()
     {
         await using var node = await TestNode.LeaderAsync();
-        var room = ((HttpServices)node.Services).Bodies;
-        var all = BodyRoom.OfNode / 4 * 3;
-        Assert.True(room.TryTake(all));
+        var room = node.Services.Budgets.Bodies;
+        var others = room.Leave(0);
 
         var refused = await node.PutAsync("a", _long);
         var gateway = await node.SendAsync("POST", "/v3/kv/put", $$"""{"key":"YQ==","value":"{{_long}}"}""");
@@ -91,24 +90,23 @@ public sealed class MemoryRoomTests
         Assert.Equal(429, gateway.Status);
         Assert.Equal(201, (await node.PutAsync("b", _long[..30_000])).Status);
 
-        room.Return(all);
+        others.Dispose();
         Assert.Equal(201, (await node.PutAsync("a", _long)).Status);
-        await Eventually.HoldsAsync("the room is back", () => room.Taken == 0);
+        await Eventually.HoldsAsync("the room is back", () => room.Used == 0);
     }
 
     [Fact]
     public async Task A_body_that_stalls_gives_its_room_back()
     {
-        var room = new BodyRoom(1 << 20, TimeSpan.FromMilliseconds(1));
+        var room = new MemoryBudget("bodies", 1 << 20);
+        var bodies = new BodyReceiver(room, TimeSpan.FromMilliseconds(1));
         var request = new OpenRequest();
         await request.Sent.Writer.WriteAsync(new byte[10_000], Cancellation);
 
-        var (receipt, _) = await room.ReceiveAsync(request.Http, 1 << 20, Cancellation);
+        var (receipt, _) = await bodies.ReceiveAsync(request.Http, "client", 1 << 20, Cancellation);
 
         Assert.Equal(Receipt.Stalled, receipt);
-        Assert.InRange(room.Taken, 10_000, 20_000);
-        await request.EndAsync();
-        Assert.Equal(0, room.Taken);
+        Assert.Equal(0, room.Used);
     }
 
     [Theory]
@@ -117,24 +115,12 @@ public sealed class MemoryRoomTests
     [InlineData(false, 100_000, 0)]
     public void Long_json_in_a_small_heap_takes_room_for_its_copies(bool isSmall, int length, long beside)
     {
-        var room = new BodyRoom(16 << 20, _patience) { CountsCopies = isSmall };
+        var room = new MemoryBudget("bodies", 16 << 20);
+        var bodies = new BodyReceiver(room, _patience) { CountsCopies = isSmall };
 
-        Assert.True(room.TryTakeToParse(new OpenRequest().Http, new byte[length]));
+        Assert.True(bodies.TryReserveToParse(new OpenRequest().Http, "client", new byte[length]));
 
-        Assert.InRange(room.Taken, beside, beside * 11 / 10);
-    }
-
-    [Fact]
-    public void A_part_of_the_room_leaves_the_rest_to_others()
-    {
-        var whole = new BodyRoom(1_200_000, _patience);
-        var part = new BodyRoom(800_000, _patience, whole);
-
-        Assert.True(part.TryTake(600_000));
-        Assert.False(part.TryTake(100_000));
-        Assert.True(whole.TryTake(300_000));
-        part.Return(600_000);
-        Assert.Equal((0, 300_000), (part.Taken, whole.Taken));
+        Assert.InRange(room.Used, beside, beside * 11 / 10);
     }
 
     [Fact]
@@ -142,8 +128,7 @@ public sealed class MemoryRoomTests
     {
         await using var node = await TestNode.LeaderAsync();
         await node.PutAsync("long", _long);
-        var unread = new OpenRequest();
-        Fill(node, unread, BodyRoom.OfNode);
+        var unread = node.Services.Budgets.Responses.Leave(0);
 
         Assert.Equal("overloaded", (await node.GetAsync("/v1/kv/long")).Code);
         Assert.Equal("overloaded", (await node.GetAsync("/v1/kv?prefix=l")).Code);
@@ -156,7 +141,7 @@ public sealed class MemoryRoomTests
         Assert.Equal("v", (await node.GetAsync("/v1/kv/short")).Text);
         Assert.False(write.IsCompleted);
 
-        await unread.EndAsync();
+        unread.Dispose();
         Assert.Contains(_long, (await write).Text, StringComparison.Ordinal);
         Assert.Equal(_long, (await node.GetAsync("/v1/kv/long")).Text);
     }
@@ -187,7 +172,8 @@ public sealed class MemoryRoomTests
     {
         await using var node = await TestNode.LeaderAsync();
         await node.PutAsync("long", new string('v', 1 << 20));
-        var answers = Fill(node, new OpenRequest(), BodyRoom.OfNode - 1);
+        var answers = node.Services.Budgets.Responses;
+        using var others = answers.Leave(1 << 20);
 
         using var unread = await node.Http2.GetAsync(
             new Uri("/v1/kv/long", UriKind.Relative), HttpCompletionOption.ResponseHeadersRead, Cancellation);
@@ -197,22 +183,9 @@ public sealed class MemoryRoomTests
         await Eventually.HoldsAsync("the room is back", () => !answers.IsFull);
     }
 
-    private static AnswerRoom Fill(TestNode node, OpenRequest request, long bytes)
-    {
-        var answers = ((HttpServices)node.Services).Answers;
-        for (; bytes > 0; bytes -= 1 << 20)
-        {
-            answers.Take(request.Http, Math.Min(bytes, 1 << 20));
-        }
-
-        return answers;
-    }
-
-    /// <summary>A request without a server, which ends when the test says so.</summary>
+    /// <summary>A request without a server.</summary>
     private sealed class OpenRequest : HttpResponseFeature, IRequestBodyPipeFeature
     {
-        private readonly List<Func<Task>> _atEnd = [];
-
         public OpenRequest()
         {
             Http.Features.Set<IHttpResponseFeature>(this);
@@ -224,10 +197,5 @@ public sealed class MemoryRoomTests
         public Pipe Sent { get; } = new();
 
         public PipeReader Reader => Sent.Reader;
-
-        public override void OnCompleted(Func<object, Task> callback, object state) =>
-            _atEnd.Add(() => callback(state));
-
-        public Task EndAsync() => Task.WhenAll(_atEnd.Select(static end => end()));
     }
 }

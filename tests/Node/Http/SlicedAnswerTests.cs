@@ -1,8 +1,8 @@
 using System.Text.Json;
 using RaftCluster.Node.Configuration;
-using RaftCluster.Node.Connections;
 using RaftCluster.Node.Http;
 using RaftCluster.Tests.EndToEnd.Cluster;
+using RaftCluster.Tests.Node.Budgets;
 
 namespace RaftCluster.Tests.Node.Http;
 
@@ -33,10 +33,10 @@ public sealed class SlicedAnswerTests
                 await node.PutAsync("a", new string('v', 1 << 20));
             }
 
-            await Eventually.HoldsAsync("the event holds room", () => Taken(node.Feeds.Room) >= 1 << 20);
+            await Eventually.HoldsAsync("the event holds room", () => node.Services.Budgets.FeedEvents.Used >= 1 << 20);
         }
 
-        await Eventually.HoldsAsync("the room is back", () => Taken(node.Feeds.Room) == 0);
+        await Eventually.HoldsAsync("the room is back", () => node.Services.Budgets.FeedEvents.Used == 0);
     }
 
     [Fact]
@@ -46,7 +46,7 @@ public sealed class SlicedAnswerTests
         using var all = await FeedReader.OpenAsync(node.Http, "?from=1");
         using var some = await FeedReader.OpenAsync(node.Http, "?prefix=short");
         await all.ProgressAsync(0);
-        var room = Fill(node.Feeds.Room);
+        var room = node.Services.Budgets.FeedEvents.Fill();
 
         await node.PutAsync("long", _long);
         await node.PutAsync("short", "v");
@@ -54,7 +54,7 @@ public sealed class SlicedAnswerTests
         Assert.Equal(["2: insert kv/short ->v"], await some.TakeAsync(1));
         var waiting = await all.NextAsync();
         Assert.Equal(("progress", 0), (waiting!.Name, waiting.Revision));
-        room.Return(2 * room.Most);
+        room.Dispose();
         Assert.Equal([$"1: insert kv/long ->{_long}", "2: insert kv/short ->v"], await all.TakeAsync(2));
     }
 
@@ -75,7 +75,7 @@ public sealed class SlicedAnswerTests
         }
 
         var expected = await ChangesAsync(node, query);
-        Fill(node.Feeds.Room);
+        using var others = node.Services.Budgets.FeedEvents.Fill();
 
         Assert.Equal(600 + removed, expected.Count);
         Assert.Equal(expected, await ChangesAsync(node, query));
@@ -87,7 +87,7 @@ public sealed class SlicedAnswerTests
         await using var node = await TestNode.LeaderAsync(Patient);
         await node.PutAsync("short", "v");
         await node.PutAsync("long", _long);
-        Fill(node.Feeds.Room);
+        using var others = node.Services.Budgets.FeedEvents.Fill();
 
         var first = await node.GetAsync("/v1/changes?from=1", Json);
         var second = await node.GetAsync("/v1/changes?from=2&wait=1ms", Json);
@@ -107,7 +107,7 @@ public sealed class SlicedAnswerTests
         await PutShortRowsAsync(node, 600, "a");
         var expected = (await node.GetAsync($"/v1/kv?keys=true{query}")).Text;
 
-        Fill(((HttpServices)node.Services).Answers);
+        using var others = node.Services.Budgets.Responses.Fill();
 
         Assert.Equal(expected, (await node.GetAsync($"/v1/kv?keys=true{query}")).Text);
     }
@@ -123,7 +123,7 @@ public sealed class SlicedAnswerTests
             Enumerable.Range(0, 200).Select(at => node.SendAsync("PUT", $"/v1/tables/t/rows/{at}", "{}")));
         var expected = (await node.GetAsync($"/v1/tables/t/rows?keys=true{query}")).Text;
 
-        Fill(((HttpServices)node.Services).Answers);
+        using var others = node.Services.Budgets.Responses.Fill();
 
         Assert.Equal("overloaded", (await node.GetAsync("/v1/tables/t/rows")).Code);
         Assert.Equal(expected, (await node.GetAsync($"/v1/tables/t/rows?keys=true{query}")).Text);
@@ -144,7 +144,7 @@ public sealed class SlicedAnswerTests
         var text = new string('v', 50_000);
         var added = $$"""{"name":"a","type":"string","default":"{{text}}"}""";
         await node.SendAsync("PUT", "/v1/tables/t", $$"""{"columns":[{{Column}},{{added}}]}""");
-        var room = ((HttpServices)node.Services).Answers;
+        var room = node.Services.Budgets.Responses;
         using var request = new HttpRequestMessage(new HttpMethod(verb), target)
         {
             Version = node.Http2.DefaultRequestVersion,
@@ -154,14 +154,14 @@ public sealed class SlicedAnswerTests
 
         using var unread = await node.Http2.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, Cancellation);
 
-        Assert.InRange(Taken(room), 100_000, 1 << 20);
+        Assert.InRange(room.Used, 100_000, 1 << 20);
         using var answer = JsonDocument.Parse(await unread.Content.ReadAsByteArrayAsync(Cancellation));
         var list = body is null ? answer.RootElement : answer.RootElement.GetProperty("results")[0];
         Assert.Equal(
             Enumerable.Repeat(text, 200),
             list.GetProperty("items").EnumerateArray()
                 .Select(static item => item.GetProperty("value").GetProperty("a").GetString()));
-        await Eventually.HoldsAsync("the room is back", () => Taken(room) == 0);
+        await Eventually.HoldsAsync("the room is back", () => room.Used == 0);
     }
 
     [Fact]
@@ -193,30 +193,30 @@ public sealed class SlicedAnswerTests
         string verb, string target, string? body, int status)
     {
         await using var node = await TestNode.LeaderAsync();
-        var room = Fill(node.Services.LongReads.Waiting);
+        var room = node.Services.Budgets.WaitingRows.Fill();
 
         Assert.Equal(status, (await node.SendAsync(verb, target, body)).Status);
         Assert.Equal(status == 200 ? 200 : 404, (await node.GetAsync("/v1/kv/n")).Status);
 
-        room.Return(2 * room.Most);
+        room.Dispose();
         Assert.Equal(200, (await node.SendAsync(verb, target, body)).Status);
     }
 
     [Fact]
-    public async Task Conflicts_without_a_leader_wait_for_room_and_spare_half_of_it()
+    public async Task Conflicts_without_a_leader_wait_for_room_while_ranges_go_on()
     {
         await using var node = await TestNode.LeaderAsync();
         await PutConflictsAsync(node, 1);
         var room = node.Services.LongReads.Waiting;
-        room.Take(room.Most / 2);
+        var others = room.Leave(1 << 20);
 
         var waiting = node.GetAsync("/v1/conflicts?table=t", "Raft-Wait: 10m");
         Assert.Equal("overloaded", (await node.GetAsync("/v1/conflicts?table=t", "Raft-Wait: 1ms")).Code);
         Assert.Equal(200, (await node.GetAsync("/v1/kv")).Status);
-        room.Return(room.Most / 2);
+        others.Dispose();
 
         Assert.Equal(1, (await waiting).Json.GetProperty("items").GetArrayLength());
-        Assert.Equal(0, Taken(room));
+        Assert.Equal(0, room.Used);
     }
 
     [Fact]
@@ -247,8 +247,8 @@ public sealed class SlicedAnswerTests
     {
         await using var node = await TestNode.LeaderAsync();
         await node.PutAsync("a", new string('v', 1 << 20));
-        var room = ((HttpServices)node.Services).Answers;
-        room.LongestStall = TimeSpan.FromMilliseconds(50);
+        var room = node.Services.Budgets.Responses;
+        ((HttpServices)node.Services).LongestStall = TimeSpan.FromMilliseconds(50);
         using var request = new HttpRequestMessage(new HttpMethod(verb), target)
         {
             Version = node.Http2.DefaultRequestVersion,
@@ -256,11 +256,11 @@ public sealed class SlicedAnswerTests
             Content = body is null ? null : new StringContent(body, null, "application/json"),
         };
         using var unread = await node.Http2.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, Cancellation);
-        Assert.InRange(Taken(room), 1 << 20, 8 << 20);
+        Assert.InRange(room.Used, 1 << 20, 8 << 20);
 
-        room.Take(room.Most);
+        using var others = room.Fill();
 
-        await Eventually.HoldsAsync("its room is back", () => room.Free == 0);
+        await Eventually.HoldsAsync("its room is back", () => room.Used == others.Amount);
         await Assert.ThrowsAsync<HttpRequestException>(() => unread.Content.ReadAsByteArrayAsync(Cancellation));
     }
 
@@ -280,15 +280,6 @@ public sealed class SlicedAnswerTests
 
     private static NodeOptions Patient(NodeOptions options) =>
         options with { FeedProgress = TimeSpan.FromMilliseconds(100), FeedStall = TimeSpan.FromMinutes(10) };
-
-    private static long Taken(AnswerRoom room) => room.Most - room.Free;
-
-    /// <summary>Leaves room only for what needs none.</summary>
-    private static AnswerRoom Fill(AnswerRoom room)
-    {
-        room.Take(2 * room.Most);
-        return room;
-    }
 
     private static async Task PutShortRowsAsync(TestNode node, int count, string prefix)
     {

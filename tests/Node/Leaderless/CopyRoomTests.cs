@@ -1,10 +1,12 @@
 using System.Text;
 using System.Text.Json;
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Leaderless;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Copies;
 using RaftCluster.StateMachine.Versions;
 using RaftCluster.Tests.EndToEnd.Cluster;
+using RaftCluster.Tests.Node.Budgets;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.Node.Space;
 
@@ -179,8 +181,7 @@ public sealed class CopyRoomTests
         var node = copies[1];
         await node.PutAsync("long", new string('1', Large));
         await node.PutAsync("short", "1");
-        var all = await node.Node.Memory.TakeAsync(
-            int.MaxValue, ConflictRule.Newest, TestContext.Current.CancellationToken);
+        var all = node.Node.Memory.Fill();
         var over = new CancellationToken(canceled: true);
         Assert.IsType<RowOutcome.Busy>(await node.Node.Rows.ReadAsync(node.Table, "long"u8.ToArray(), default, over));
         Assert.IsType<RowOutcome.Busy>(
@@ -189,7 +190,7 @@ public sealed class CopyRoomTests
         var waiting = node.DeleteAsync("long");
         Assert.Equal("1", await node.ValueAsync("short"));
         Assert.False(waiting.IsCompleted);
-        all!.Dispose();
+        all.Dispose();
         Assert.IsType<RowOutcome.Removed>(await waiting);
     }
 
@@ -204,8 +205,7 @@ public sealed class CopyRoomTests
         copies.SetVoters([1]);
         await copies[1].PutAsync("long", new string('1', Large));
         var learner = copies[2];
-        var all = await learner.Node.Memory.TakeAsync(
-            int.MaxValue, ConflictRule.Newest, TestContext.Current.CancellationToken);
+        var all = learner.Node.Memory.Fill();
 
         var waiting = request switch
         {
@@ -214,15 +214,13 @@ public sealed class CopyRoomTests
             "move" => learner.MoveExpiryAsync("long", 3_600_000),
             _ => learner.DeleteAsync("long"),
         };
-        await Eventually.HoldsAsync("it waits", () => waiting.IsCompleted || learner.Node.Memory.IsAwaited);
+        await Eventually.HoldsAsync("it waits", () => waiting.IsCompleted || learner.Node.Memory.HasWaiters);
         Assert.False(waiting.IsCompleted);
-        all!.Dispose();
+        all.Dispose();
 
         Assert.True(await waiting is RowOutcome.Removed
             or RowOutcome.Found { Row.Value.Length: Large } or RowOutcome.Written { Row.Value.Length: Large });
-        using var again = await learner.Node.Memory.TakeAsync(
-            int.MaxValue, ConflictRule.Newest, new CancellationToken(canceled: true));
-        Assert.True(again!.IsAcquired);
+        Assert.Equal(0, learner.Node.Memory.Used);
 
         async Task<RowOutcome> ListAsync()
         {
@@ -240,8 +238,7 @@ public sealed class CopyRoomTests
             {"name":"s","nullable":false,"type":"array","merge":"set"}]}
             """);
         var node = copies[1];
-        using var all = await node.Node.Memory.TakeAsync(
-            int.MaxValue, ConflictRule.Newest, TestContext.Current.CancellationToken);
+        using var all = node.Node.Memory.Fill();
         var row = Encoding.UTF8.GetBytes($$"""{"s":[{{string.Join(',', Enumerable.Range(1, 3000))}}]}""");
 
         Assert.IsType<RowOutcome.Busy>(await node.Node.Rows.WriteAsync(
@@ -253,7 +250,7 @@ public sealed class CopyRoomTests
     [Fact]
     public void A_share_grows_while_memory_is_free_and_is_too_small_then()
     {
-        using var memory = new RecordMemory(30 * Large);
+        var memory = new MemoryBudget("records", 40 * Large);
         using var first = Taken(0);
         using var second = Taken(Large);
 
@@ -261,9 +258,9 @@ public sealed class CopyRoomTests
         Assert.False(second.TryCover(4 * Large));
         Assert.Equal((false, true), (first.IsTooSmall, second.IsTooSmall));
 
-        RecordShare Taken(long length)
+        RecordReservation Taken(long length)
         {
-            var share = new RecordShare(memory, ConflictRule.Newest, length);
+            var share = new RecordReservation(memory, ConflictRule.Newest, length);
             Assert.True(share.TakeAsync(CancellationToken.None).AsTask() is { IsCompleted: true, Result: true });
             return share;
         }
@@ -272,12 +269,14 @@ public sealed class CopyRoomTests
     [Fact]
     public async Task A_merged_record_takes_more_memory_than_another_of_its_length()
     {
-        using var memory = new RecordMemory(30 * Large);
+        var memory = new MemoryBudget("records", 40 * Large);
         var over = new CancellationToken(canceled: true);
-        using var first = await memory.TakeAsync(Large, ConflictRule.Merge, over);
-        using var second = await memory.TakeAsync(Large, ConflictRule.Merge, over);
-        using var plain = await memory.TakeAsync(Large, ConflictRule.Newest, over);
-        Assert.Equal((true, false, true), (first!.IsAcquired, second!.IsAcquired, plain!.IsAcquired));
+        using var first = new RecordReservation(memory, ConflictRule.Merge, Large);
+        using var second = new RecordReservation(memory, ConflictRule.Merge, Large);
+        using var plain = new RecordReservation(memory, ConflictRule.Newest, Large);
+        Assert.True(await first.TakeAsync(over));
+        Assert.False(await second.TakeAsync(over));
+        Assert.True(await plain.TakeAsync(over));
     }
 
     [Fact]

@@ -1,6 +1,7 @@
 using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node.Backups;
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Leaderless;
@@ -141,7 +142,7 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
 
     public DiskBudget Budget { get; } = new();
 
-    public int RecordBytes { get; set; } = RecordMemory.OfNode;
+    public int RecordBytes { get; set; } = 512 << 20;
 
     /// <summary>Whether it writes merged rows as a cluster of state version 5 does.</summary>
     public bool MayBranch { get; set; } = true;
@@ -203,7 +204,7 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
             IsDiskLow = () => IsDiskLow,
             FreeBytes = () => FreeBytes,
             Budget = Budget,
-            RecordBytes = RecordBytes,
+            RecordMemory = new MemoryBudget("records", RecordBytes),
             Log = _log,
             HasRoomForRepairs = () => HasRoomForRepairs,
             Stop = (_, why) => Stopped = why,

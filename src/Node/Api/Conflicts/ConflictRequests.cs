@@ -55,17 +55,14 @@ internal static class ConflictRequests
     /// </summary>
     private static async ValueTask WithRoomAsync(RequestContext request, Func<ValueTask> answer)
     {
-        var room = request.Node.LongReads.Waiting;
-        var spared = room.Most / 2;
-        var bytes = Math.Min(MostBytes + (2L * request.Node.Options.MaxValue), spared);
+        var pool = request.Node.Budgets.WaitingRows;
+        var bytes = Math.Min(MostBytes + (2L * request.Node.Options.MaxValue), pool.Maximum / 2);
+        using var memory = pool.Open(owner: "conflicts");
         try
         {
             using var deadline = request.StartDeadline();
             using var left = deadline.EndWith(request.Aborted);
-            while (!room.TryTake(bytes, spared))
-            {
-                await room.WaitAsync(() => room.Free >= bytes + spared, deadline.Token);
-            }
+            await memory.ResizeAsync(bytes, deadline.Token);
         }
         catch (OperationCanceledException)
         {
@@ -73,14 +70,7 @@ internal static class ConflictRequests
             return;
         }
 
-        try
-        {
-            await answer();
-        }
-        finally
-        {
-            room.Return(bytes);
-        }
+        await answer();
     }
 
     private static async ValueTask AnswerPageAsync(

@@ -1,6 +1,6 @@
 using System.Buffers;
 using System.Text.Json;
-using RaftCluster.Node.Connections;
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Api;
 
 /// <summary>Writes rows as one JSON object with a list, or as one object a line.</summary>
 internal sealed class RangeWriter(
-    IBufferWriter<byte> output, bool lines, bool keysOnly, RowForm form, AnswerShare share) : IDisposable
+    IBufferWriter<byte> output, bool lines, bool keysOnly, RowForm form, ResponseSlice share) : IDisposable
 {
     /// <summary>About what a row takes in a list beside its key and value.</summary>
     private const int ItemBytes = 100;
@@ -48,8 +48,8 @@ internal sealed class RangeWriter(
     {
         // The table's defaults can make a short row long.
         row = ItemWriter.Show(row, form, keysOnly);
-        var longest = (AnswerShare.Escaped * (ItemBytes + row.Key.Length + (row.ContentType?.Length ?? 0L)))
-            + ((form.IsJson ? 1L : AnswerShare.Escaped) * row.Value.Length);
+        var longest = (ResponseSlice.Escaped * (ItemBytes + row.Key.Length + (row.ContentType?.Length ?? 0L)))
+            + ((form.IsJson ? 1L : ResponseSlice.Escaped) * row.Value.Length);
         if (!share.TryAdd(Written - _sliceStart - _heldBytes + _heldRoom, longest))
         {
             return false;

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Text.Json;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Api;
 
@@ -10,8 +11,7 @@ internal sealed record TransactionInput(
     ImmutableArray<ConditionInput> If, ImmutableArray<OperationInput> Then, ImmutableArray<OperationInput> Else)
 {
     /// <summary>The most bytes of a branch's rows. Defaults can make them far longer than the body.</summary>
-    public static long MostRowBytes { get; } =
-        Math.Clamp(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 48, 8 << 20, 64 << 20);
+    public static long MostRowBytes { get; } = MemoryPlan.OfProcess.TransactionRows;
 
     /// <summary>Reads a transaction, which is strict JSON already.</summary>
     public static Fault? Read(JsonElement json, int longestValue, out TransactionInput transaction) =>

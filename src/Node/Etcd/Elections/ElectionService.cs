@@ -95,7 +95,7 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
     /// <summary>Tells who leads, once somebody does. Only the key outlives this: a value may be long.</summary>
     /// <returns>The leader's key, or null when it must be looked for again; or what ends the stream.</returns>
     private async ValueTask<(ByteString? Key, long Revision, EtcdStatus? Refusal)> TellLeaderAsync(
-        EtcdCall call, IEtcdStream stream, LeaderRequest request, AnswerBudget budget)
+        EtcdCall call, IEtcdStream stream, LeaderRequest request, ResponseMeter budget)
     {
         var (found, refusal) = await FindAsync(call, request);
         if (found is null)
@@ -106,7 +106,7 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
         var (row, revision) = (found.Kv, found.Header.Revision);
         if (row is not null)
         {
-            refusal = budget.Spend(AnswerBudget.SizeOf(row)) ?? await TellAsync(call, stream, row, revision);
+            refusal = budget.Spend(ResponseMeter.SizeOf(row)) ?? await TellAsync(call, stream, row, revision);
             return (ByteString.CopyFrom(row.Key.Span), revision, refusal);
         }
 
@@ -143,7 +143,7 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
     /// <summary>Tells new values of a leader until it leads no more.</summary>
     /// <returns>What ends the stream; null when nothing does.</returns>
     private async ValueTask<EtcdStatus?> FollowAsync(
-        EtcdCall call, IEtcdStream stream, ByteString key, long revision, AnswerBudget budget)
+        EtcdCall call, IEtcdStream stream, ByteString key, long revision, ResponseMeter budget)
     {
         using var changes = new ChangeWaiter(api.Feeds, new WatchCreateRequest { Key = key }, revision + 1, budget);
         while (await changes.NextAsync(call.Aborted) is { Count: > 0 } events)

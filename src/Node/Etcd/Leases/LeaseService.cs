@@ -214,7 +214,7 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
         foreach (var row in view.RowsOfLease(answer.ID)
             .Where(row => row.Table == TableNames.KeyValue && RequestAccess.ShowsOfLease(call, row)))
         {
-            if (call.Budget.Spend(AnswerBudget.RowCost + row.Key.Length) is { } refusal)
+            if (call.Budget.Spend(ResponseMeter.RowCost + row.Key.Length) is { } refusal)
             {
                 return refusal;
             }

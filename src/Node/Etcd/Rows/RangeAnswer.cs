@@ -57,7 +57,7 @@ internal static class RangeAnswer
         if (request.RangeEnd.IsEmpty)
         {
             ReadOne(answer, rows, request);
-            return call.Budget.Spend(answer.Kvs.Sum(AnswerBudget.SizeOf));
+            return call.Budget.Spend(answer.Kvs.Sum(ResponseMeter.SizeOf));
         }
 
         if (!IsInKeyOrder(request))
@@ -84,7 +84,7 @@ internal static class RangeAnswer
             if (IsWanted(request, row))
             {
                 if (call.Budget.Spend(
-                    AnswerBudget.RowCost + row.Key.Length + (isByValue ? row.Value.Length : 0)) is { } refusal)
+                    ResponseMeter.RowCost + row.Key.Length + (isByValue ? row.Value.Length : 0)) is { } refusal)
                 {
                     return refusal;
                 }

@@ -56,7 +56,7 @@ internal sealed class RangeParts : IDisposable
                 }
 
                 var row = RangeAnswer.Show(_walk.Current, _request.KeysOnly);
-                if (call.Budget.Spend(AnswerBudget.SizeOf(row)) is { } refusal)
+                if (call.Budget.Spend(ResponseMeter.SizeOf(row)) is { } refusal)
                 {
                     // The refused row is counted nowhere, so it must not stay while the call waits for a thread.
                     _walk.Dispose();
@@ -65,7 +65,7 @@ internal sealed class RangeParts : IDisposable
                 }
 
                 part.Kvs.Add(row);
-                (_shown, bytes) = (_shown + 1, bytes + AnswerBudget.SizeOf(row));
+                (_shown, bytes) = (_shown + 1, bytes + ResponseMeter.SizeOf(row));
                 if (bytes >= most)
                 {
                     return null;

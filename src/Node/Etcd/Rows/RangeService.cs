@@ -36,8 +36,8 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
         if (request.RangeEnd.IsEmpty)
         {
             RangeAnswer.ReadOne(answer, rows, request);
-            var size = answer.Kvs.Count == 0 ? 0 : AnswerBudget.SizeOf(answer.Kvs[0]);
-            return size > AnswerBudget.Small && call.Budget.Spend(size) is { } refusal ? refusal : Reply.Of(answer);
+            var size = answer.Kvs.Count == 0 ? 0 : ResponseMeter.SizeOf(answer.Kvs[0]);
+            return size > ResponseMeter.Small && call.Budget.Spend(size) is { } refusal ? refusal : Reply.Of(answer);
         }
 
         return RefuseMany(call) ?? await ReadManyAsync(call, rows, request, answer);

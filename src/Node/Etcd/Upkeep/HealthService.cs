@@ -23,16 +23,53 @@ internal sealed class HealthService(NodeServices api)
     /// <summary>Tells it now, and whenever it changes.</summary>
     public async ValueTask<EtcdStatus> WatchAsync(EtcdCall call, IEtcdStream stream)
     {
-        var (request, fault) = await stream.ReadAsync(HealthCheckRequest.Parser, call.Aborted);
-        if (request is null)
+        var (isKnown, fault) = await ReadServiceAsync(call, stream);
+        if (fault is not null)
         {
-            return fault ?? EtcdStatus.NoMessage;
+            return fault;
         }
 
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(call.Aborted);
+        var discarding = DiscardAsync(stream, end.Token);
+        try
+        {
+            return await ReportAsync(call, stream, isKnown);
+        }
+        finally
+        {
+            await end.CancelAsync();
+            await discarding;
+        }
+    }
+
+    /// <summary>Keeps nothing of the request, whose name may be long.</summary>
+    private static async ValueTask<(bool IsKnown, EtcdStatus? Fault)> ReadServiceAsync(EtcdCall call, IEtcdStream stream)
+    {
+        var (request, fault) = await stream.ReadAsync(HealthCheckRequest.Parser, call.Aborted);
+        return request is null ? (false, fault ?? EtcdStatus.NoMessage) : (request.Service.Length == 0, null);
+    }
+
+    /// <summary>The server would keep what a client sends on, up to the stream's window, and this needs no token.</summary>
+    private static async Task DiscardAsync(IEtcdStream stream, CancellationToken end)
+    {
+        try
+        {
+            // A read gives the memory of the message before it back.
+            _ = await stream.ReadAsync(HealthCheckRequest.Parser, end);
+            await stream.EndReadingAsync(end);
+        }
+        catch (Exception left) when (left is IOException or OperationCanceledException)
+        {
+            // The other task learns of it by itself.
+        }
+    }
+
+    private async ValueTask<EtcdStatus> ReportAsync(EtcdCall call, IEtcdStream stream, bool isKnown)
+    {
         var told = ServingStatus.Unknown;
         while (true)
         {
-            var now = request.Service.Length > 0 ? ServingStatus.ServiceUnknown : Now;
+            var now = isKnown ? Now : ServingStatus.ServiceUnknown;
             if (now != told)
             {
                 await stream.WriteAsync(new HealthCheckResponse { Status = now });

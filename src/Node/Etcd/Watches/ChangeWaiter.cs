@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Etcd.Watches;
 internal sealed class ChangeWaiter : IDisposable
 {
     private readonly ChangeHub _hub;
-    private readonly AnswerBudget? _budget;
+    private readonly ResponseMeter? _budget;
     private readonly WatchEvents _events;
     private readonly Watch _watch;
     private readonly Channel<bool> _signal = Channel.CreateBounded<bool>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
@@ -18,7 +18,7 @@ internal sealed class ChangeWaiter : IDisposable
     /// <param name="keys">Which keys, and which changes.</param>
     /// <param name="next">The first revision that is of interest.</param>
     /// <param name="budget">Counts the changes until the next are asked for; null when they have no values.</param>
-    public ChangeWaiter(ChangeHub hub, WatchCreateRequest keys, long next, AnswerBudget? budget = null)
+    public ChangeWaiter(ChangeHub hub, WatchCreateRequest keys, long next, ResponseMeter? budget = null)
     {
         (_hub, _budget, _events) = (hub, budget, new WatchEvents(budget));
         _watch = new Watch(hub, 0, keys, next, _ => _signal.Writer.TryWrite(true));

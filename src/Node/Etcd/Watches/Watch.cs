@@ -1,3 +1,4 @@
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Changes;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Rows;
@@ -9,6 +10,12 @@ namespace RaftCluster.Node.Etcd.Watches;
 /// <summary>One watch of a stream, and how far it has come.</summary>
 internal sealed class Watch : IDisposable
 {
+    /// <summary>What a watch, its cursor and its entry in the hub take besides their keys.</summary>
+    private const int Overhead = 1200;
+
+    /// <summary>The request, the range, the filter and the hub's index each have the key.</summary>
+    private const int CopiesOfKey = 4;
+
     private readonly bool _isMute;
     private int _isDue;
 
@@ -36,6 +43,9 @@ internal sealed class Watch : IDisposable
         var filter = new ChangeFilter(TableNames.KeyValue, PrefixOf(Keys), [.. operations]);
         Cursor = new ChangeCursor(hub, filter, start, wake: () => wake(this)) { Keys = Keys };
     }
+
+    /// <summary>Its memory, which it gives back when it ends; null where its stream's covers it.</summary>
+    public Reservation? Memory { get; init; }
 
     /// <summary>Its number on the stream.</summary>
     public long Id { get; }
@@ -70,8 +80,15 @@ internal sealed class Watch : IDisposable
     /// </summary>
     public bool HasReached(long revision) => revision >= Start - 1 && Cursor.HasPassed(revision);
 
+    /// <summary>The memory that a watch takes.</summary>
+    public static long CostOf(WatchCreateRequest request) => Overhead + ((long)CopiesOfKey * request.CalculateSize());
+
     /// <inheritdoc/>
-    public void Dispose() => Cursor.Dispose();
+    public void Dispose()
+    {
+        Cursor.Dispose();
+        Memory?.Dispose();
+    }
 
     /// <summary>Notes that there is something to do; false when that was noted already.</summary>
     public bool BecomesDue() => Interlocked.Exchange(ref _isDue, 1) == 0;

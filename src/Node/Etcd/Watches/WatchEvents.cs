@@ -18,7 +18,7 @@ internal readonly record struct WatchStep(
 
 /// <summary>Makes etcd's events of the changes that a watch's cursor yields. For one task.</summary>
 /// <param name="budget">Counts their memory; null for a watch of a few small rows.</param>
-internal sealed class WatchEvents(AnswerBudget? budget) : IChangeReceiver
+internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
 {
     /// <summary>How much is read before it is sent, unless one revision has more.</summary>
     private const int SliceBytes = 32 << 10;
@@ -89,7 +89,7 @@ internal sealed class WatchEvents(AnswerBudget? budget) : IChangeReceiver
         }
 
         var made = EventOf(change, before);
-        var bytes = AnswerBudget.SizeOf(made.Kv) + (made.PrevKv is null ? 0 : AnswerBudget.SizeOf(made.PrevKv));
+        var bytes = ResponseMeter.SizeOf(made.Kv) + (made.PrevKv is null ? 0 : ResponseMeter.SizeOf(made.PrevKv));
 
         // A revision whose first fragments are out can't begin anew. Its rest comes one slice at a time.
         if (!_isRest && budget?.Spend(bytes) is { } refusal)

@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Etcd.Watches;
 /// <param name="headers">Makes the messages' headers.</param>
 /// <param name="stream">The client.</param>
 /// <param name="budget">Counts the memory of what is not sent yet.</param>
-internal sealed class WatchSender(EtcdHeaders headers, IEtcdStream stream, AnswerBudget budget)
+internal sealed class WatchSender(EtcdHeaders headers, IEtcdStream stream, ResponseMeter budget)
 {
     private readonly WatchEvents _events = new(budget);
 

@@ -1,6 +1,8 @@
 using System.Collections.Concurrent;
 using System.Threading.Channels;
+using Google.Protobuf;
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Changes;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Rows;
@@ -12,7 +14,7 @@ namespace RaftCluster.Node.Etcd.Watches;
 /// One stream with any number of watches. One task reads what the client asks for, one serves all watches in turn, so nothing
 /// that it says of how far they are can overtake an event.
 /// </summary>
-internal sealed class WatchStream(NodeServices api, EtcdHeaders headers, EtcdProposals proposals, EtcdCall call, IEtcdStream stream)
+internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers, EtcdProposals proposals, EtcdCall call, IEtcdStream stream)
 {
     /// <summary>Stands for all watches of the stream.</summary>
     private const long All = -1;
@@ -33,11 +35,14 @@ internal sealed class WatchStream(NodeServices api, EtcdHeaders headers, EtcdPro
     private readonly Dictionary<long, Watch> _watches = [];
 
     /// <summary>A client that asks for more than it reads answers is made to wait.</summary>
-    private readonly Channel<WatchRequest> _requests = Channel.CreateBounded<WatchRequest>(MostTogether);
+    private readonly Channel<Received> _requests = Channel.CreateBounded<Received>(MostTogether);
 
     private readonly ConcurrentQueue<Watch> _due = new();
     private readonly Channel<bool> _signal = Channel.CreateBounded<bool>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
     private EtcdStatus? _fault;
+
+    /// <summary>The memory of the newest watch, which nothing else gives back if the stream ends while it is made.</summary>
+    private Reservation? _creating;
 
     /// <summary>Whether it is time for what is done now and then: with thousands of watches that is not done at each event.</summary>
     private volatile bool _isTime;
@@ -83,10 +88,15 @@ internal sealed class WatchStream(NodeServices api, EtcdHeaders headers, EtcdPro
             }
 
             api.Diagnosis.Metrics.Etcd.AddWatches(-_watches.Count);
+            _creating?.Dispose();
             _hub.Leave();
             // Nobody may read from the connection once its next request could come.
             await end.CancelAsync();
             await receiving;
+            while (_requests.Reader.TryRead(out var unanswered))
+            {
+                unanswered.Memory?.Dispose();
+            }
         }
     }
 
@@ -148,31 +158,6 @@ internal sealed class WatchStream(NodeServices api, EtcdHeaders headers, EtcdPro
             : null;
     }
 
-    private async Task ReceiveAsync(CancellationToken end)
-    {
-        try
-        {
-            while (true)
-            {
-                var (request, fault) = await stream.ReadAsync(WatchRequest.Parser, end);
-                if (request is null)
-                {
-                    // A client that sends no more may still listen.
-                    _fault = fault;
-                    Wake();
-                    return;
-                }
-
-                await _requests.Writer.WriteAsync(request, end);
-                Wake();
-            }
-        }
-        catch (Exception left) when (left is IOException or OperationCanceledException or Microsoft.AspNetCore.Connections.ConnectionAbortedException)
-        {
-            // The other task learns of it by itself.
-        }
-    }
-
     private async ValueTask ServeAsync()
     {
         for (var taken = 0; taken < MostTogether && _requests.Reader.TryRead(out var request); taken++)
@@ -198,12 +183,13 @@ internal sealed class WatchStream(NodeServices api, EtcdHeaders headers, EtcdPro
         await TellProgressAsync();
     }
 
-    private async ValueTask AnswerAsync(WatchRequest request)
+    private async ValueTask AnswerAsync(Received received)
     {
+        var request = received.Request;
         switch (request.RequestUnionCase)
         {
             case WatchRequest.RequestUnionOneofCase.CreateRequest:
-                await CreateAsync(request.CreateRequest);
+                await CreateAsync(request.CreateRequest, received.Memory);
                 break;
             case WatchRequest.RequestUnionOneofCase.CancelRequest when _watches.GetValueOrDefault(request.CancelRequest.WatchId) is { } watch:
                 Remove(watch);
@@ -216,14 +202,21 @@ internal sealed class WatchStream(NodeServices api, EtcdHeaders headers, EtcdPro
         }
     }
 
-    private async ValueTask CreateAsync(WatchCreateRequest request)
+    private async ValueTask CreateAsync(WatchCreateRequest request, Reservation? memory)
     {
+        if (memory is null)
+        {
+            await RejectAsync(EtcdStatus.TooManyRequests.Text);
+            return;
+        }
+
+        _creating = memory;
         await api.Session.CatchUpAsync();
         await proposals.BeginAsync(call);
         var revision = api.Store.Applied.Revision;
         if (request.Key.IsEmpty)
         {
-            request.Key = Google.Protobuf.ByteString.CopyFrom(0);
+            request.Key = ByteString.CopyFrom(0);
         }
 
         var id = request.WatchId;
@@ -236,14 +229,8 @@ internal sealed class WatchStream(NodeServices api, EtcdHeaders headers, EtcdPro
             : null;
         if (refusal is not null)
         {
-            await stream.WriteAsync(new WatchResponse
-            {
-                Header = headers.At(revision),
-                WatchId = All,
-                Created = true,
-                Canceled = true,
-                CancelReason = refusal,
-            });
+            memory.Dispose();
+            await RejectAsync(refusal);
             return;
         }
 
@@ -258,12 +245,21 @@ internal sealed class WatchStream(NodeServices api, EtcdHeaders headers, EtcdPro
         }
 
         var start = request.StartRevision > 0 ? request.StartRevision : revision + 1;
-        var watch = new Watch(_hub, id, request, start, MakeDue) { SentAt = _hub.Time.GetTimestamp() };
+        var watch = new Watch(_hub, id, request, start, MakeDue) { SentAt = _hub.Time.GetTimestamp(), Memory = memory };
         _watches.Add(id, watch);
         api.Diagnosis.Metrics.Etcd.AddWatches(1);
         await stream.WriteAsync(new WatchResponse { Header = headers.At(revision), WatchId = id, Created = true });
         MakeDue(watch);
     }
+
+    private ValueTask RejectAsync(string reason) => stream.WriteAsync(new WatchResponse
+    {
+        Header = headers.At(api.Store.Applied.Revision),
+        WatchId = All,
+        Created = true,
+        Canceled = true,
+        CancelReason = reason,
+    });
 
     private void MakeDue(Watch watch)
     {

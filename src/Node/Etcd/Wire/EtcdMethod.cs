@@ -21,6 +21,12 @@ internal abstract class EtcdMethod : RpcMethod
     /// <summary>Whether a client needs no token for it.</summary>
     public bool IsOpen => Needs == Permissions.Public;
 
+    /// <summary>Whether a call waits for another client, for as long as that takes.</summary>
+    public bool Waits { get; init; }
+
+    /// <summary>Whether its calls may stay open for long. Such a method needs a case in <c>chaos flood</c>.</summary>
+    public bool StaysOpen => IsStream || Waits;
+
     /// <summary>Whether it shows that a client keeps revisions or leases.</summary>
     public bool ShowsUse { get; set; }
 

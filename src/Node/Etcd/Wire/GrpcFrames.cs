@@ -4,10 +4,16 @@ using System.IO.Compression;
 using System.IO.Pipelines;
 using Google.Protobuf;
 using RaftCluster.Node.Configuration;
-using RaftCluster.Node.Connections;
 using RaftCluster.Node.Rpc;
 
 namespace RaftCluster.Node.Etcd.Wire;
+
+/// <summary>The memory for the message that a call has received last.</summary>
+internal interface IMessageMemory
+{
+    /// <summary>Reserves for a message in place of the one before; false when the budget has nothing for it.</summary>
+    bool TryHold(int length);
+}
 
 /// <summary>
 /// Messages on a gRPC stream, each behind <c>compressed:u8, length:u32 (big-endian)</c>.
@@ -29,15 +35,16 @@ internal static class GrpcFrames
     /// <param name="input">The stream.</param>
     /// <param name="parser">Reads the message.</param>
     /// <param name="encoding">How the client says that it compresses messages; empty for not at all.</param>
-    /// <param name="room">The room for what has not wholly arrived.</param>
+    /// <param name="memory">Holds the message's memory until the next one is read.</param>
     /// <param name="stop">Ends the wait.</param>
     /// <param name="longest">The longest message, also once it is decompressed.</param>
     /// <returns>The message, null at the end of the stream; or what is wrong with what came.</returns>
     public static async ValueTask<(T? Message, EtcdStatus? Fault)> ReadAsync<T>(
-        PipeReader input, MessageParser<T> parser, string encoding, BodyRoom room, CancellationToken stop,
+        PipeReader input, MessageParser<T> parser, string encoding, IMessageMemory memory, CancellationToken stop,
         int longest = LongestMessage)
         where T : class, IMessage<T>
     {
+        _ = memory.TryHold(0);
         while (true)
         {
             var read = await input.ReadAsync(stop);
@@ -45,7 +52,9 @@ internal static class GrpcFrames
             if (buffer.Length >= PrefixLength)
             {
                 var (isCompressed, length) = ReadPrefix(buffer);
-                if (Refuse(isCompressed, length, encoding, longest) is { } refusal)
+                var refusal = Refuse(isCompressed, length, encoding, longest)
+                    ?? (memory.TryHold((int)length) ? null : EtcdStatus.TooManyRequests);
+                if (refusal is not null)
                 {
                     input.AdvanceTo(buffer.Start);
                     return (null, refusal);
@@ -53,13 +62,13 @@ internal static class GrpcFrames
 
                 if (buffer.Length >= PrefixLength + length)
                 {
-                    return Take(input, buffer, (int)length, parser, longest);
+                    return Take(input, buffer, (int)length, parser, longest, memory);
                 }
 
                 input.AdvanceTo(buffer.Start, buffer.End);
                 return read.IsCompleted
                     ? (null, _torn)
-                    : await ReadRestAsync(input, parser, (int)length, longest, room, stop);
+                    : await ReadRestAsync(input, parser, (int)length, longest, memory, stop);
             }
 
             input.AdvanceTo(buffer.Start, buffer.End);
@@ -72,7 +81,7 @@ internal static class GrpcFrames
 
     /// <inheritdoc cref="IEtcdStream.TryReadOnly"/>
     public static (T? Message, EtcdStatus? Fault)? TryReadOnly<T>(
-        PipeReader input, MessageParser<T> parser, int longest)
+        PipeReader input, MessageParser<T> parser, int longest, IMessageMemory memory)
         where T : class, IMessage<T>
     {
         if (!input.TryRead(out var read))
@@ -81,9 +90,10 @@ internal static class GrpcFrames
         }
 
         var length = read.Buffer.Length - PrefixLength;
-        if (read.IsCompleted && length >= 0 && length <= longest && ReadPrefix(read.Buffer) == (false, length))
+        if (read.IsCompleted && length >= 0 && length <= longest && ReadPrefix(read.Buffer) == (false, length)
+            && memory.TryHold((int)length))
         {
-            return Take(input, read.Buffer, (int)length, parser, longest);
+            return Take(input, read.Buffer, (int)length, parser, longest, memory);
         }
 
         input.AdvanceTo(read.Buffer.Start);
@@ -140,16 +150,12 @@ internal static class GrpcFrames
 
     private static readonly EtcdStatus _torn = new(StatusCode.Internal, "grpc: the stream ended within a message");
 
-    /// <summary>Waits for the rest of a message, whose room is taken first, and not for ever.</summary>
+    /// <summary>Waits for the rest of a message, whose memory is reserved, and not for ever.</summary>
     private static async ValueTask<(T? Message, EtcdStatus? Fault)> ReadRestAsync<T>(
-        PipeReader input, MessageParser<T> parser, int length, int longest, BodyRoom room, CancellationToken stop)
+        PipeReader input, MessageParser<T> parser, int length, int longest, IMessageMemory memory,
+        CancellationToken stop)
         where T : class, IMessage<T>
     {
-        if (!room.TryTake(length))
-        {
-            return (null, EtcdStatus.TooManyRequests);
-        }
-
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(stop);
         limit.CancelAfter(EtcdLimits.LongestArrival);
         try
@@ -160,7 +166,7 @@ internal static class GrpcFrames
                 var buffer = read.Buffer;
                 if (buffer.Length >= PrefixLength + length)
                 {
-                    return Take(input, buffer, length, parser, longest);
+                    return Take(input, buffer, length, parser, longest, memory);
                 }
 
                 input.AdvanceTo(buffer.Start, buffer.End);
@@ -175,10 +181,6 @@ internal static class GrpcFrames
             return (null, new EtcdStatus(
                 StatusCode.DeadlineExceeded, $"grpc: a message of {length} bytes began, and was not there after {EtcdLimits.LongestArrival.TotalSeconds} s"));
         }
-        finally
-        {
-            room.Return(length);
-        }
     }
 
     private static EtcdStatus? Refuse(bool isCompressed, uint length, string encoding, int longest) =>
@@ -191,14 +193,17 @@ internal static class GrpcFrames
         : null;
 
     private static (T? Message, EtcdStatus? Fault) Take<T>(
-        PipeReader input, in ReadOnlySequence<byte> buffer, int length, MessageParser<T> parser, int longest)
+        PipeReader input, in ReadOnlySequence<byte> buffer, int length, MessageParser<T> parser, int longest,
+        IMessageMemory memory)
         where T : class, IMessage<T>
     {
         var body = buffer.Slice(PrefixLength, length);
         try
         {
             GrpcTraffic.Received.Add(length);
-            return ReadPrefix(buffer).IsCompressed ? Decompress(body, parser, longest) : (parser.ParseFrom(body), null);
+            return ReadPrefix(buffer).IsCompressed
+                ? Decompress(body, parser, longest, memory)
+                : (parser.ParseFrom(body), null);
         }
         catch (InvalidDataException damaged)
         {
@@ -217,7 +222,7 @@ internal static class GrpcFrames
 
     /// <summary>Stops at the limit: a short message can stand for a thousand times its length.</summary>
     private static (T? Message, EtcdStatus? Fault) Decompress<T>(
-        in ReadOnlySequence<byte> body, MessageParser<T> parser, int longest)
+        in ReadOnlySequence<byte> body, MessageParser<T> parser, int longest, IMessageMemory memory)
         where T : class, IMessage<T>
     {
         using var gzip = new GZipStream(new MemoryStream(body.ToArray()), CompressionMode.Decompress);
@@ -233,7 +238,9 @@ internal static class GrpcFrames
             }
         }
 
-        return (parser.ParseFrom(plain.WrittenSpan), null);
+        return memory.TryHold(plain.WrittenCount)
+            ? (parser.ParseFrom(plain.WrittenSpan), null)
+            : (null, EtcdStatus.TooManyRequests);
     }
 
     private static (bool IsCompressed, uint Length) ReadPrefix(in ReadOnlySequence<byte> buffer)

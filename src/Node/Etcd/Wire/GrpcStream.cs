@@ -4,6 +4,7 @@ using Google.Protobuf;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Connections;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Rpc;
@@ -12,9 +13,9 @@ namespace RaftCluster.Node.Etcd.Wire;
 
 /// <summary>A gRPC call over HTTP/2 (its protocol: grpc/grpc, doc/PROTOCOL-HTTP2.md).</summary>
 /// <param name="http">The request.</param>
-/// <param name="room">The room for long messages on their way.</param>
+/// <param name="bodies">Has the budget for long messages.</param>
 /// <param name="longest">The longest message that is taken.</param>
-internal sealed class GrpcStream(HttpContext http, BodyRoom room, int longest) : IEtcdStream
+internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, int longest) : IEtcdStream, IMessageMemory
 {
     /// <summary>The media type of requests and answers; a request may add the messages' encoding behind a plus.</summary>
     public const string ContentType = "application/grpc";
@@ -30,6 +31,10 @@ internal sealed class GrpcStream(HttpContext http, BodyRoom room, int longest) :
     private const string MessageEncoding = "grpc-encoding";
 
     private readonly Stall _stall = new();
+    private Reservation? _message;
+
+    /// <summary>Tells whose share of the budget its messages count against.</summary>
+    public RequestContext? Call { get; init; }
 
     /// <summary>Whether a request is a gRPC call.</summary>
     public static bool Is(HttpRequest request) =>
@@ -62,13 +67,26 @@ internal sealed class GrpcStream(HttpContext http, BodyRoom room, int longest) :
             http.Request.BodyReader,
             parser,
             http.Request.Headers[MessageEncoding].ToString(),
-            room.PartOf(http),
+            this,
             stop.CanBeCanceled ? stop : http.RequestAborted,
             longest);
 
     /// <inheritdoc/>
     public (T? Message, EtcdStatus? Fault)? TryReadOnly<T>(MessageParser<T> parser)
-        where T : class, IMessage<T> => GrpcFrames.TryReadOnly(http.Request.BodyReader, parser, longest);
+        where T : class, IMessage<T> => GrpcFrames.TryReadOnly(http.Request.BodyReader, parser, longest, this);
+
+    /// <inheritdoc/>
+    public bool TryHold(int length)
+    {
+        if (length <= BodyReceiver.Free)
+        {
+            _message?.Dispose();
+            return true;
+        }
+
+        _message ??= bodies.Open(http, Call?.BudgetOwner);
+        return _message.TryResize(length, Admission.OrAlone);
+    }
 
     /// <inheritdoc/>
     public async ValueTask EndReadingAsync(CancellationToken stop)
@@ -186,6 +204,14 @@ internal sealed class GrpcStream(HttpContext http, BodyRoom room, int longest) :
     public static void Refuse(HttpContext http, Problem problem)
     {
         http.Response.ContentType = ContentType;
+        if (problem.Code == ProblemCode.Overloaded)
+        {
+            // etcd's clients know this one, and that nothing was done.
+            http.Response.Headers[Status] = Number(EtcdStatus.TooManyRequests.Code);
+            http.Response.Headers[Message] = Encode(EtcdStatus.TooManyRequests.Text);
+            return;
+        }
+
         var code = (problem.Status ?? HttpCodes.StatusOf(problem.Code)) switch
         {
             StatusCodes.Status400BadRequest => StatusCode.InvalidArgument,

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Text;
 using System.Text.Json;
 using Google.Protobuf;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Connections;
 using RaftCluster.Node.Rpc;
 using RaftCluster.Node.Tables;
@@ -17,10 +18,13 @@ namespace RaftCluster.Node.Etcd.Wire;
 /// <param name="isStream">Whether the method streams.</param>
 /// <param name="longest">The longest message that is taken, before it is in base64.</param>
 internal sealed class JsonStream(
-    HttpContext http, BodyRoom room, bool isStream, int longest = GrpcFrames.LongestMessage) : IEtcdStream
+    HttpContext http, BodyReceiver room, bool isStream, int longest = GrpcFrames.LongestMessage) : IEtcdStream
 {
     private readonly Stall _stall = new();
     private ReadOnlyMemory<byte>? _rest;
+
+    /// <summary>Tells whose share of the budget its body counts against.</summary>
+    public RequestContext? Call { get; init; }
 
     /// <inheritdoc/>
     public async ValueTask<(T? Message, EtcdStatus? Fault)> ReadAsync<T>(MessageParser<T> parser, CancellationToken stop = default)
@@ -121,7 +125,7 @@ internal sealed class JsonStream(
     /// <summary>Receives the body, unless it is longer than any request that is taken.</summary>
     private async ValueTask<EtcdStatus?> ReceiveAsync(CancellationToken stop)
     {
-        var (receipt, body) = await room.ReceiveAsync(http, longest / 3 * 4, stop);
+        var (receipt, body) = await room.ReceiveAsync(http, Call?.BudgetOwner, longest / 3 * 4, stop);
         switch (receipt)
         {
             case Receipt.TooLong:

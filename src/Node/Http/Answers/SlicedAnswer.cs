@@ -1,4 +1,4 @@
-using RaftCluster.Node.Connections;
+using RaftCluster.Node.Budgets;
 
 namespace RaftCluster.Node.Http;
 
@@ -10,10 +10,10 @@ internal static class SlicedAnswer
 
     /// <summary>Sends what was written, and then waits for room if the slice ended for lack of it.</summary>
     /// <returns>Whether the answer can go on.</returns>
-    public static async ValueTask<bool> SendAsync(Call call, AnswerShare share)
+    public static async ValueTask<bool> SendAsync(Call call, ResponseSlice share)
     {
         share.Keep(call.Response.BodyWriter.UnflushedBytes);
-        if (!await FlushAsync(call, share.HoldsRoom))
+        if (!await FlushAsync(call, share.HoldsMemory))
         {
             return false;
         }
@@ -30,35 +30,37 @@ internal static class SlicedAnswer
     }
 
     /// <summary>Keeps the room of the last slice until the client has taken it.</summary>
-    public static async ValueTask EndAsync(Call call, AnswerShare share)
+    public static async ValueTask EndAsync(Call call, ResponseSlice share)
     {
         share.Keep(call.Response.BodyWriter.UnflushedBytes);
-        if (share.HoldsRoom)
+        if (share.HoldsMemory)
         {
             await FlushAsync(call, holdsRoom: true);
         }
     }
 
     /// <summary>
-    /// Waits until the client has taken what was written. A client that takes too long loses its answer once the room
-    /// is full: a few dozen that stopped reading would keep all long answers out for an hour.
+    /// Waits until the client has taken what was written. A client that takes too long loses its answer once others
+    /// lack memory: a few dozen that stopped reading would keep all long answers out for an hour.
     /// </summary>
     /// <returns>Whether the answer can go on.</returns>
     public static async ValueTask<bool> FlushAsync(Call call, bool holdsRoom)
     {
-        var (body, room) = (call.Response.BodyWriter, call.Api.Answers);
+        var (body, stall) = (call.Response.BodyWriter, call.Api.LongestStall);
+        var rejected = call.Api.Budgets.Responses.Rejected;
         // With the default, that is one more second for each 64 KiB.
-        var longest = room.LongestStall * (1 + ((body.UnflushedBytes >> 16) / 60.0));
+        var longest = stall * (1 + ((body.UnflushedBytes >> 16) / 60.0));
         var flush = body.FlushAsync();
         await using var clock = holdsRoom && !flush.IsCompleted
-            ? call.Api.Time.CreateTimer(_ => AbortIfFull(call), null, longest, room.LongestStall / 10)
+            ? call.Api.Time.CreateTimer(_ => AbortIfContended(call, rejected), null, longest, stall / 10)
             : null;
         return !(await flush).IsCompleted && !call.IsCutOff && !call.Aborted.IsCancellationRequested;
     }
 
-    private static void AbortIfFull(Call call)
+    private static void AbortIfContended(Call call, long rejectedBefore)
     {
-        if (call.Api.Answers.IsFull)
+        var pool = call.Api.Budgets.Responses;
+        if (pool.IsFull || pool.HasWaiters || pool.Rejected > rejectedBefore)
         {
             call.Abort();
         }

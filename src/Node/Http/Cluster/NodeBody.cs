@@ -29,7 +29,17 @@ internal sealed record NodeBody(
     decimal MaxClockSkewMs,
     [property: JsonIgnore(Condition = Never)] long? KeepHistoryMs,
     [property: JsonIgnore(Condition = Never)] long? KeepRevisions,
+    [Described("The size of the heap, from which its budgets follow.")] long HeapBytes,
+    [Described("The roots memory and files, each followed by its pools.")] BudgetBody[] Budgets,
     [Described("The options that were stated at its start; values of secrets are (hidden).")] Dictionary<string, string> Options);
+
+internal sealed record BudgetBody(
+    string Name,
+    [Described("What it counts: bytes or files.")] string Unit,
+    long Used,
+    [Described("What it has, whatever the other pools use.")] long Guaranteed,
+    long Maximum,
+    [Described("How many reservations it has rejected since the node's start.")] long Rejected);
 
 internal sealed record PeerBody(
     string Id,

@@ -2,6 +2,7 @@ using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.Json;
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Diagnosis;
@@ -71,8 +72,13 @@ internal static class NodeView
             MaxClockSkewMs: LatencyBody.Milliseconds(options.MaxClockSkew),
             KeepHistoryMs: (long?)options.KeepHistory?.TotalMilliseconds,
             KeepRevisions: options.KeepRevisions,
+            HeapBytes: api.Budgets.Plan.Heap,
+            Budgets: [.. api.Budgets.All.Select(Show)],
             Options: options.StatedValues.ToDictionary(option => option.Name, option => ShownOptions.Show(option.Name, option.Value)));
     }
+
+    private static BudgetBody Show(MemoryBudget pool) => new(
+        pool.Name, pool.Unit == BudgetUnit.Bytes ? "bytes" : "files", pool.Used, pool.Guaranteed, pool.Limit, pool.Rejected);
 
     private static DateTimeOffset? TimeOf(long microseconds) =>
         microseconds > 0 ? DateTimeOffset.UnixEpoch.AddTicks(microseconds * TimeSpan.TicksPerMicrosecond) : null;

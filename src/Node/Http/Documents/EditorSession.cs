@@ -37,7 +37,7 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
     {
         try
         {
-            using (var reader = new MessageReader(socket.Socket, call.Api.Bodies.PartOf(call.Http), call.Api.Time))
+            using (var reader = new MessageReader(socket.Socket, call))
             {
                 var longMessages = call.Api.Rooms.LongMessages;
                 while (!editor.IsClosed && await reader.ReadAsync(editor, longMessages) is { } message)

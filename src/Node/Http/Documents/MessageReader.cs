@@ -1,11 +1,11 @@
 using System.Net.WebSockets;
-using RaftCluster.Node.Connections;
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Documents;
 
 namespace RaftCluster.Node.Http.Documents;
 
-/// <summary>Receives an editor's messages whole. A long one takes its memory from the room for bodies.</summary>
-internal sealed class MessageReader(WebSocket socket, BodyRoom room, TimeProvider time) : IDisposable
+/// <summary>Receives an editor's messages whole. A long one takes its memory from the budget for bodies.</summary>
+internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
 {
     /// <summary>A message that is too long is read up to here, since a long state must not end its editor.</summary>
     private const long MostSkipped = 64 << 20;
@@ -14,7 +14,7 @@ internal sealed class MessageReader(WebSocket socket, BodyRoom room, TimeProvide
     private const int ParsedAtOnce = 64 << 10;
 
     private readonly byte[] _short = new byte[2 << 10];
-    private int _taken;
+    private readonly Reservation _memory = call.Api.Bodies.Open(call.Http, call.BudgetOwner);
 
     /// <summary>The next message. It keeps its room until the one after is asked for.</summary>
     /// <param name="editor">The editor, whose whole state may be longer than its other messages.</param>
@@ -78,33 +78,25 @@ internal sealed class MessageReader(WebSocket socket, BodyRoom room, TimeProvide
     }
 
     /// <summary>Gives the room of the last message back.</summary>
-    public void Dispose()
-    {
-        if (_taken > 0)
-        {
-            room.Return(_taken);
-            _taken = 0;
-        }
-    }
+    public void Dispose() => _memory.Dispose();
 
     /// <exception cref="TimeoutException">The editor stalls in the middle of a message that takes room.</exception>
     private ValueTask<ValueWebSocketReceiveResult> ReceiveAsync(Memory<byte> into)
     {
         var receiving = socket.ReceiveAsync(into, CancellationToken.None);
-        return _taken == 0 || receiving.IsCompleted
+        return _memory.Amount == 0 || receiving.IsCompleted
             ? receiving
-            : new(receiving.AsTask().WaitAsync(room.LongestStall, time));
+            : new(receiving.AsTask().WaitAsync(call.Api.Bodies.LongestStall, call.Api.Time));
     }
 
     private bool TryGrow(ref byte[] buffer, int longest)
     {
         var length = Math.Min(4 * buffer.Length, longest + 1);
-        if (!room.TryTake(length - _taken))
+        if (!_memory.TryResize(length, Admission.OrAlone))
         {
             return false;
         }
 
-        _taken = length;
         Array.Resize(ref buffer, length);
         return true;
     }

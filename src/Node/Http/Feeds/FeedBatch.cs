@@ -1,6 +1,6 @@
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Changes;
-using RaftCluster.Node.Connections;
 
 namespace RaftCluster.Node.Http.Feeds;
 
@@ -48,7 +48,7 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
                 writer.EndBatch(feed.Next);
 
                 // A long batch keeps its room until the reader has taken it.
-                _ = writer.Unsent > AnswerRoom.Tiny && await SendAsync();
+                _ = writer.Unsent > ResponseSlice.Free && await SendAsync();
                 return;
             }
 

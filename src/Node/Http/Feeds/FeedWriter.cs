@@ -4,14 +4,14 @@ using System.IO.Pipelines;
 using System.Text;
 using System.Text.Json;
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Changes;
-using RaftCluster.Node.Connections;
 using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http.Feeds;
 
 /// <summary>Writes a feed into an answer's body, in one of its forms.</summary>
-internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark, AnswerShare share)
+internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark, ResponseSlice share)
     : IFeedOutput, IBufferWriter<byte>
 {
     /// <inheritdoc/>
@@ -24,7 +24,7 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark, An
     public long Held { get; set; }
 
     /// <inheritdoc/>
-    public bool LacksRoom => share.LacksRoom;
+    public bool LacksRoom => share.LacksMemory;
 
     /// <summary>How many events were written.</summary>
     public long Events { get; private set; }

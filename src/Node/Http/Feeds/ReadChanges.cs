@@ -1,5 +1,5 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Connections;
+using RaftCluster.Node.Budgets;
 
 namespace RaftCluster.Node.Http.Feeds;
 
@@ -42,7 +42,7 @@ internal static class ReadChanges
         {
             using var feed = query.Open(call.Api, revision);
             SetHeaders(call, form, revision);
-            using var share = new AnswerShare(hub.Room);
+            using var share = new ResponseSlice(call.Api.Budgets.FeedEvents, call.BudgetOwner);
             var writer = new FeedWriter(call.Response.BodyWriter, form, hub.Mark, share)
             {
                 HasChangesOnly = query.IsDebezium && form == FeedForm.Lines,

@@ -1,5 +1,5 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Connections;
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http.Leaderless;
@@ -33,7 +33,7 @@ internal static class CopiedRows
             return;
         }
 
-        using var share = new AnswerShare(call.Api.Answers);
+        using var share = new ResponseSlice(call.Api.Budgets.Responses, call.BudgetOwner);
         using var output = query.CountOnly
             ? null
             : new RangeWriter(call.Response.BodyWriter, lines, query.KeysOnly, new RowForm(table), share);

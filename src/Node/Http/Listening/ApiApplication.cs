@@ -5,9 +5,14 @@ using RaftCluster.Node.Connections;
 
 namespace RaftCluster.Node.Http.Listening;
 
+/// <summary>Answers one request.</summary>
+/// <param name="http">The request.</param>
+/// <param name="lacksSlot">Whether its connection has not reserved memory for it yet.</param>
+internal delegate Task RequestHandler(HttpContext http, bool lacksSlot);
+
 /// <summary>Gives each request of the server to who answers it. A connection's requests share one context, one after the other.</summary>
 /// <param name="answer">Answers one request.</param>
-internal sealed class ApiApplication(Func<HttpContext, Task> answer) : IHttpApplication<ServedContext>
+internal sealed class ApiApplication(RequestHandler answer) : IHttpApplication<ServedContext>
 {
     /// <inheritdoc/>
     public ServedContext CreateContext(IFeatureCollection contextFeatures)
@@ -23,7 +28,7 @@ internal sealed class ApiApplication(Func<HttpContext, Task> answer) : IHttpAppl
     }
 
     /// <inheritdoc/>
-    public Task ProcessRequestAsync(ServedContext context) => answer(context.Http);
+    public Task ProcessRequestAsync(ServedContext context) => answer(context.Http, context.LacksSlot);
 
     /// <inheritdoc/>
     public void DisposeContext(ServedContext context, Exception? exception) => context.End();
@@ -37,6 +42,9 @@ internal sealed class ServedContext(IFeatureCollection features)
 
     /// <summary>The request that is being answered.</summary>
     public DefaultHttpContext Http { get; } = new(features);
+
+    /// <summary>Whether its connection has not reserved memory for it yet.</summary>
+    public bool LacksSlot => _connection?.LacksSlots == true;
 
     /// <summary>A request begins.</summary>
     public void Begin(IFeatureCollection request)

@@ -26,7 +26,7 @@ internal sealed class ApiListener : IDisposable
     /// <param name="protection">What is not spoken in clear; null when everything is.</param>
     /// <exception cref="IOException">The address can't be listened on.</exception>
     public static async Task<ApiListener> StartAsync(
-        IPEndPoint address, Func<HttpContext, Task> answer, ILoggerFactory logging, TimeProvider time, ConnectionPlaces places, PortProtection? protection = null)
+        IPEndPoint address, RequestHandler answer, ILoggerFactory logging, TimeProvider time, ConnectionPlaces places, PortProtection? protection = null)
     {
         var sockets = new BoundedTransport(BareServer.Sockets(logging), places);
         var options = Options();

@@ -35,7 +35,7 @@ internal static class RequestBody
             return (TooLarge(call, most), default);
         }
 
-        var (receipt, body) = await call.Api.Bodies.ReceiveAsync(call.Http, most, call.Aborted);
+        var (receipt, body) = await call.Api.Bodies.ReceiveAsync(call.Http, call.BudgetOwner, most, call.Aborted);
         return (receipt switch
         {
             Receipt.TooLong => TooLarge(call, most),
@@ -60,17 +60,20 @@ internal static class RequestBody
         call.Request.BodyReader.AdvanceTo(read.End);
         var text = TextFile.Utf8(body);
         body = text.Length == body.Length ? body : text.ToArray();
-        return call.Api.Bodies.TryTakeToParse(call.Http, body) ? (null, body) : (NoRoom(), []);
+        return call.Api.Bodies.TryReserveToParse(call.Http, call.BudgetOwner, body) ? (null, body) : (NoRoom(), []);
     }
 
     /// <summary>Counts a table's defaults as part of the body: they make a short write as long as they are.</summary>
     /// <returns>The refusal when there is no room; otherwise null.</returns>
     public static Problem? TakeRoomForDefaults(Call call, Table table) =>
-        call.Api.Bodies.TryTakeBeside(call.Http, table.Definition.BytesOfDefaults) ? null : NoRoom();
+        call.Api.Bodies.TryReserveBeside(call.Http, call.BudgetOwner, table.Definition.BytesOfDefaults)
+            ? null
+            : NoRoom();
 
     private static Problem NoRoom() =>
         new(ProblemCode.Overloaded,
-            "the bodies of open requests take all the memory that the node has for them; nothing was done")
+            "the bodies of open requests take all the memory that the node has for them, or for this caller; "
+            + "nothing was done")
         {
             Retryable = true,
         };

@@ -1,5 +1,5 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Connections;
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Http.Leases;
 using RaftCluster.StateMachine;
@@ -104,7 +104,7 @@ internal sealed class ReadRange(RangeQuery asked) : RowsRead
             return;
         }
 
-        using var share = new AnswerShare(call.Api.Answers);
+        using var share = new ResponseSlice(call.Api.Budgets.Responses, call.BudgetOwner);
         using var rows = new RangeWriter(call.Response.BodyWriter, lines, asked.KeysOnly, scan.Form, share);
         rows.Begin(revision);
         var slice = scan.First;

@@ -24,7 +24,7 @@ internal static class SubscriptionRoutes
             Put(Audited.As("subscription.define", SubscriptionCalls.PutAsync, HiddenSecrets.Write),
                 SubscriptionSpec.Put),
             Delete(Audited.As("subscription.delete", SubscriptionCalls.DeleteAsync), SubscriptionSpec.Delete)),
-        Of(One + "/take", Post(SubscriptionCalls.TakeAsync, SubscriptionSpec.Take)),
+        Of(One + "/take", Open(Post(SubscriptionCalls.TakeAsync, SubscriptionSpec.Take))),
         Of(One + "/settle", Post(SubscriptionCalls.SettleAsync, SubscriptionSpec.Settle)),
         Of(One + "/extend", Post(SubscriptionCalls.ExtendAsync, SubscriptionSpec.Extend)),
         Of(One + "/pause",

@@ -1,6 +1,6 @@
 using System.Buffers;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Connections;
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Http.Leaderless;
 using RaftCluster.Node.Http.Sites;
 using RaftCluster.Node.Tables;
@@ -48,7 +48,7 @@ internal static class Transact
     /// <param name="result">What it did.</param>
     /// <param name="view">The view that it was read from; null when it went through the log.</param>
     public static ValueTask ShowAsync(Call call, Result.Transacted result, IRowReader? view) =>
-        view is null && call.Api.Answers.IsFull && BytesOf(result) > AnswerRoom.Short
+        view is null && call.Api.Budgets.Responses.IsFull && BytesOf(result) > MemoryBudget.Small
             ? ShowLaterAsync(call, result)
             : ShowNowAsync(call, result, view);
 
@@ -64,15 +64,13 @@ internal static class Transact
     /// <summary>The transaction is done, so its answer waits for room.</summary>
     private static async ValueTask ShowLaterAsync(Call call, Result.Transacted result)
     {
-        var (waiting, held) = (call.Api.LongReads.Waiting, BytesOf(result));
-        waiting.Take(held);
-        try
+        var (budgets, held) = (call.Api.Budgets, BytesOf(result));
+        using (var waiting = budgets.WaitingRows.Open())
         {
-            await call.Api.Answers.WaitAsync(call.Aborted);
-        }
-        finally
-        {
-            waiting.Return(held);
+            waiting.Resize(held);
+
+            // The response reserves for itself, slice by slice.
+            using var turn = await budgets.Responses.ReserveAsync(held, call.BudgetOwner, call.Aborted);
         }
 
         await ShowNowAsync(call, result, view: null);

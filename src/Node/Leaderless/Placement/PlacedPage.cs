@@ -39,7 +39,7 @@ internal sealed class PlacedPage(CopyParts parts, CopyServer server, Table table
     /// <summary>Asks until each partition has its quorum, or nobody is left to ask.</summary>
     /// <param name="share">The memory for the pages. It stops asking when that is too small.</param>
     /// <param name="cancellation">Ends the wait.</param>
-    public async Task GatherAsync(RecordShare? share, CancellationToken cancellation)
+    public async Task GatherAsync(RecordReservation? share, CancellationToken cancellation)
     {
         while (!Ask() && _asked.Count > 0 && !cancellation.IsCancellationRequested
             && !(Lack(options) is null && _asked.TrueForAll(one => IsDown(one.Node))))

@@ -12,7 +12,7 @@ internal static partial class NativeHeap
     private const long LittleMemory = 2L << 30;
 
     /// <summary>Whether the process has so little memory that saving it comes before speed.</summary>
-    public static bool IsShort => GC.GetGCMemoryInfo().TotalAvailableMemoryBytes <= LittleMemory;
+    public static bool IsShort => MemoryPlan.OfProcess.Heap <= LittleMemory;
 
     /// <summary>
     /// Has long blocks go back to the system when they are freed, where memory is short. By default glibc keeps them

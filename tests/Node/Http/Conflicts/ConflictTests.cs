@@ -5,6 +5,7 @@ using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Sites;
 using RaftCluster.StateMachine.Versions;
+using RaftCluster.Tests.Node.Budgets;
 
 namespace RaftCluster.Tests.Node.Http.Conflicts;
 
@@ -126,11 +127,11 @@ public sealed class ConflictTests
         await using var node = await TestNode.LeaderAsync();
         await ConflictAsync(node, isShared: true, "record");
         var room = node.Services.LongReads.Waiting;
-        room.Take(room.Most / 2);
+        var others = room.Leave(0);
         Assert.Equal("overloaded", (await node.GetAsync($"{target}&wait=1ms")).Code);
 
         var waiting = node.GetAsync(target);
-        room.Return(room.Most / 2);
+        others.Dispose();
 
         Assert.Equal(200, (await waiting).Status);
     }

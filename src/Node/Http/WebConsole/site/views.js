@@ -3,6 +3,7 @@
 // made of.
 
 import * as backups from './backups.js';
+import * as budgets from './budgets.js';
 import * as changes from './changes.js';
 import * as conflicts from './conflicts.js';
 import * as leases from './leases.js';
@@ -44,5 +45,6 @@ export const views = {
   },
   tokens: { page: tokens, group: 'Cluster', icon: 'M8 12a4 4 0 1 0 .01 0M11 13l9-9M16 8l3 3' },
   backups: { page: backups, group: 'Cluster', icon: 'M12 4v11M7 10l5 5 5-5M4 17v3h16v-3' },
+  budgets: { page: budgets, group: 'Cluster', icon: 'M5 20v-7M12 20V4M19 20V9' },
   log: { page: log, group: 'Cluster', icon: 'M4 6h16M4 12h11M4 18h14' },
 };

@@ -1,0 +1,109 @@
+using System.CommandLine;
+using RaftCluster.Chaos.Cluster;
+using RaftCluster.Chaos.Faults;
+using Spectre.Console;
+
+namespace RaftCluster.Chaos.Flood;
+
+/// <summary><c>chaos flood</c>: multiplies all that a client can multiply, against nodes with little memory.</summary>
+internal static class FloodCommand
+{
+    /// <summary>Makes it.</summary>
+    public static Command Create()
+    {
+        var cases = new Option<string[]>("--case") { Description = "Runs only this case; may be repeated." };
+        cases.AcceptOnlyFromAmong([.. FloodCases.All.Select(static one => one.Name)]);
+        var isShort = new Option<bool>("--short") { Description = "Runs the cases only together, not each alone first." };
+        var timeout = new Option<string?>("--election-timeout")
+        {
+            Description = "The nodes' option of that name, for a machine with too few processors for nodes and flood.",
+        };
+        var folder = new Option<string?>("--folder")
+        {
+            Description = "Gets a new folder for the run, which stays unless all was well.",
+        };
+        var program = new Option<string?>("--program")
+        {
+            Description = "The node's program, when it is not this working copy's.",
+        };
+        var command = new Command("flood", "Floods three nodes of 512 MiB with all that a client can multiply.")
+        {
+            cases, isShort, timeout, folder, program,
+        };
+        command.SetAction((parsed, stop) =>
+        {
+            var names = parsed.GetValue(cases) ?? [];
+            var root = Path.GetFullPath(parsed.GetValue(folder) ?? Path.GetTempPath());
+            return RunAsync(
+                new FloodOptions(
+                    [.. FloodCases.All.Where(one => names.Length == 0 || names.Contains(one.Name))],
+                    parsed.GetValue(isShort),
+                    parsed.GetValue(timeout),
+                    Path.Combine(root, $"raftcluster-chaos-flood-{Environment.ProcessId}"),
+                    parsed.GetValue(program)),
+                stop);
+        });
+        return command;
+    }
+
+    private static async Task<int> RunAsync(FloodOptions options, CancellationToken stop)
+    {
+        var console = Terminal.Open();
+        if (MemoryGroup.WhyNot() is { } why)
+        {
+            console.WriteLine($"skipped: {why}");
+            return Verdicts.Skipped;
+        }
+
+        try
+        {
+            var verdict = await JudgeAsync(console, options, stop);
+            if (verdict == Verdicts.Ok)
+            {
+                Directory.Delete(options.Folder, recursive: true);
+            }
+
+            return verdict;
+        }
+        catch (HarnessException unable)
+        {
+            console.WriteLine($"unknown: {unable.Message}; the nodes' output is in {options.Folder}");
+            return Verdicts.Unknown;
+        }
+        catch (OperationCanceledException) when (stop.IsCancellationRequested)
+        {
+            return Verdicts.Interrupted;
+        }
+    }
+
+    private static async Task<int> JudgeAsync(IAnsiConsole console, FloodOptions options, CancellationToken stop)
+    {
+        await using var cluster = new FloodCluster(options, stop);
+        await cluster.StartAsync(NodeProgram.Find(options.Program));
+        var run = new FloodRun(console, cluster, stop);
+        await run.RunAsync(options);
+        foreach (var line in run.Violations.Concat(run.Unjudged))
+        {
+            console.WriteLine($"  {line}");
+        }
+
+        if (run.Violations.Count + run.Unjudged.Count == 0)
+        {
+            console.WriteLine("ok");
+            return Verdicts.Ok;
+        }
+
+        var isViolated = run.Violations.Count > 0;
+        console.WriteLine($"{(isViolated ? "violated" : "unknown")}; the nodes' output is in {options.Folder}");
+        return isViolated ? Verdicts.Violated : Verdicts.Unknown;
+    }
+}
+
+/// <summary>What a flood was asked for.</summary>
+/// <param name="Cases">What is multiplied.</param>
+/// <param name="IsShort">Whether the cases run only together.</param>
+/// <param name="ElectionTimeout">The nodes' option; null for their default.</param>
+/// <param name="Folder">Where the nodes' data and output go.</param>
+/// <param name="Program">The node's program; null for this working copy's.</param>
+internal sealed record FloodOptions(
+    IReadOnlyList<FloodCase> Cases, bool IsShort, string? ElectionTimeout, string Folder, string? Program);

@@ -1,0 +1,142 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using RaftCluster.Node.Budgets;
+
+namespace RaftCluster.Node.Connections;
+
+/// <summary>How the receipt of a body ended.</summary>
+internal enum Receipt
+{
+    /// <summary>All of it is there.</summary>
+    Whole,
+
+    /// <summary>It is longer than its limit.</summary>
+    TooLong,
+
+    /// <summary>The bodies of other requests take the memory.</summary>
+    NoRoom,
+
+    /// <summary>The client stopped sending.</summary>
+    Stalled,
+}
+
+/// <summary>
+/// Receives the bodies of requests within their budget, whatever their protocol. The server's flow control does not
+/// bound them: a window opens again for bytes that were only looked at, and each stream of a connection can begin a
+/// body and leave it so.
+/// </summary>
+/// <param name="pool">The budget.</param>
+/// <param name="longestStall">How long a client may send nothing in the middle of a body.</param>
+internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan longestStall)
+{
+    /// <summary>A body up to this length is part of what each open request is charged anyway.</summary>
+    public const int Free = 8 << 10;
+
+    /// <summary>The server ends a stream that stalls within its first block.</summary>
+    private const int Block = 4 << 10;
+
+    /// <summary>What parsing and checking take for one value or name of JSON.</summary>
+    private const int PerToken = 32;
+
+    /// <summary>Makes the receiver of a node.</summary>
+    public BodyReceiver(NodeBudgets budgets)
+        : this(budgets.Bodies, TimeSpan.FromSeconds(30)) => CountsCopies = budgets.Plan.Heap < 2L << 30;
+
+    /// <summary>How long a client may send nothing in the middle of a body.</summary>
+    public TimeSpan LongestStall => longestStall;
+
+    /// <summary>
+    /// Whether a long JSON body also reserves for the row and the entry that its request makes of it. A large heap has
+    /// that to spare.
+    /// </summary>
+    public bool CountsCopies { get; init; }
+
+    /// <summary>What one request counts as at most, so that it fits its owner's share when it is alone.</summary>
+    private long LargestRequest => pool.Maximum / 8 * 3;
+
+    /// <summary>Makes an empty reservation that ends with a request.</summary>
+    /// <param name="http">The request.</param>
+    /// <param name="owner">Whose share it counts against; null for that of the request's connection.</param>
+    public Reservation Open(HttpContext http, string? owner)
+    {
+        var reservation = pool.Open(owner ?? http.Connection.Id);
+        http.Response.RegisterForDispose(reservation);
+        return reservation;
+    }
+
+    /// <summary>
+    /// Reserves what parsing a body needs, until its request ends. JSON of many short values takes many times its length.
+    /// </summary>
+    public bool TryReserveToParse(HttpContext http, string? owner, ReadOnlySpan<byte> json)
+    {
+        var tokens = json.Length <= Block ? 0L : json.Count((byte)',') + json.Count((byte)':') + json.Count((byte)'[');
+        var copies = CountsCopies && json.Length > MemoryBudget.Small ? 2L * json.Length : 0;
+        return TryReserveBeside(http, owner, Math.Min((tokens * PerToken) + copies, LargestRequest - json.Length));
+    }
+
+    /// <summary>Reserves for what a request makes of its body, until the request ends.</summary>
+    public bool TryReserveBeside(HttpContext http, string? owner, long bytes) =>
+        bytes <= MemoryBudget.Small || Open(http, owner).TryResize(Math.Min(bytes, LargestRequest));
+
+    /// <summary>
+    /// Waits until all of a request's body is here, and leaves it in the request's reader. It stays reserved until the
+    /// request ends, because the request holds copies of it until then.
+    /// </summary>
+    /// <param name="http">The request.</param>
+    /// <param name="owner">Whose share it counts against; null for that of the request's connection.</param>
+    /// <param name="longest">The most bytes that the body may have.</param>
+    /// <param name="stop">Cancelled when the client is gone.</param>
+    public async ValueTask<(Receipt Receipt, ReadOnlySequence<byte> Body)> ReceiveAsync(
+        HttpContext http, string? owner, int longest, CancellationToken stop)
+    {
+        var reader = http.Request.BodyReader;
+        Reservation? memory = null;
+        Timer? stall = null;
+        try
+        {
+            while (true)
+            {
+                var read = await reader.ReadAsync(stop);
+                var length = read.Buffer.Length;
+                var receipt = Receipt.Whole;
+                if (length > longest)
+                {
+                    receipt = Receipt.TooLong;
+                }
+                else if (length > Free && !(memory ??= Open(http, owner)).TryResize(length, Admission.OrAlone))
+                {
+                    receipt = Receipt.NoRoom;
+                }
+                else if (read.IsCompleted)
+                {
+                    return (Receipt.Whole, read.Buffer);
+                }
+                else if (read.IsCanceled && stall is not null)
+                {
+                    receipt = Receipt.Stalled;
+                }
+
+                if (receipt != Receipt.Whole)
+                {
+                    // At once, so that of many bodies that arrive together some get through.
+                    memory?.Dispose();
+                    reader.AdvanceTo(read.Buffer.End);
+                    return (receipt, default);
+                }
+
+                reader.AdvanceTo(read.Buffer.Start, read.Buffer.End);
+                if (length > Block)
+                {
+                    stall ??= new Timer(static state => ((PipeReader)state!).CancelPendingRead(), reader,
+                        Timeout.Infinite, Timeout.Infinite);
+                    stall.Change(longestStall, Timeout.InfiniteTimeSpan);
+                }
+            }
+        }
+        finally
+        {
+            // The timer must not cancel a read of the connection's next request.
+            await (stall?.DisposeAsync() ?? default);
+        }
+    }
+}

@@ -1,0 +1,93 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Budgets;
+using RaftCluster.Node.Connections;
+using RaftCluster.Node.Http.Access;
+
+namespace RaftCluster.Node.Http;
+
+/// <summary>
+/// Charges open requests to the budgets, in either protocol. Those that stay open have a pool of their own, so that
+/// they can't keep short ones out.
+/// </summary>
+internal static class OpenRequests
+{
+    /// <summary>A request of any route counts as one that stays open if it may wait for longer than this.</summary>
+    public static readonly TimeSpan LongWait = TimeSpan.FromMinutes(1);
+
+    /// <summary>Reserves for a request that its connection's slots do not cover, before it is authenticated.</summary>
+    /// <returns>The rejection; null when it may go on.</returns>
+    public static Problem? ReserveSlot(Call call)
+    {
+        var pool = call.Api.Budgets.Requests;
+        var connection = call.Http.Features.Get<HeldConnection>()!;
+        return connection.TryCoverRequests(pool, OwnerByCredentials(call)) ? null : Reject(pool);
+    }
+
+    /// <summary>Reserves for a request that stays open, until it ends.</summary>
+    /// <returns>The rejection; null when it may go on.</returns>
+    public static Problem? ReserveStream(Call call)
+    {
+        var (budgets, http) = (call.Api.Budgets, call.Http);
+        var hasOwnConnection = !HttpProtocol.IsHttp2(call.Request.Protocol);
+        var cost = RequestSlots.Cost + BytesOfHead(call) + (hasOwnConnection ? HeldConnection.Cost : 0);
+        if (budgets.Streams.TryReserve(cost, call.BudgetOwner ?? http.Connection.Id) is not { } memory)
+        {
+            return Reject(budgets.Streams);
+        }
+
+        var socket = budgets.ClientSockets.Open(call.BudgetOwner);
+        if (hasOwnConnection && !socket.TryResize(1))
+        {
+            memory.Dispose();
+            return Reject(budgets.ClientSockets);
+        }
+
+        var connection = http.Features.Get<HeldConnection>();
+        connection?.BeginStream(hasOwnConnection);
+        http.Response.OnCompleted(() =>
+        {
+            connection?.EndStream(hasOwnConnection);
+            socket.Dispose();
+            memory.Dispose();
+            return Task.CompletedTask;
+        });
+        return null;
+    }
+
+    private static Problem Reject(MemoryBudget pool) => new(
+        ProblemCode.Overloaded,
+        $"too many open requests: the node's budget '{pool.Name}', or this caller's share of it, is used up; "
+        + "nothing was done")
+    {
+        Retryable = true,
+    };
+
+    /// <summary>The target and the headers stay in memory as UTF-16, the target twice.</summary>
+    private static long BytesOfHead(Call call)
+    {
+        var characters = 2L * (call.Target.Path.Length + call.Target.Query.Length);
+        foreach (var (name, values) in call.Request.Headers)
+        {
+            foreach (var value in values)
+            {
+                characters += name.Length + (value?.Length ?? 0);
+            }
+        }
+
+        return 2 * characters;
+    }
+
+    /// <summary>A token that this node does not know yet counts as none.</summary>
+    private static string OwnerByCredentials(Call call)
+    {
+        if (call.Api.Authenticator is not { } authenticator)
+        {
+            return call.Http.Connection.Id;
+        }
+
+        var security = call.Api.Options.Security;
+        var caller = authenticator.Find(HttpCredentials.Of(call.Request, security))
+            ?? authenticator.Find(call.Api.Etcd.CredentialsOf(call.Request, security));
+        return caller?.Name ?? MemoryBudget.Anonymous;
+    }
+}
