@@ -87,7 +87,6 @@ internal static class FloodCases
     private static FloodCase[] OfHttp() =>
     [
         new("connections", Streams, static (client, at) => client.IdleAsync(at)) { Caller = FloodCaller.Anonymous },
-        new("waiting-reads", Streams, static (client, at) => client.ReadTheFutureAsync(at)),
         new("unfinished-bodies", 400, static (client, at) => client.SendAsync(at, "PUT", "/v1/kv/a", Unfinished(_long))),
         new("unread-rows", 600, static (client, at) => client.SendAsync(at, "GET", "/v1/kv/long/0", reads: false)),
         new("large-puts", 192, static (client, at) => client.SendAsync(at, "PUT", "/v1/kv/large", new ByteArrayContent(_long)))
@@ -110,6 +109,7 @@ internal static class FloodCases
     [
         Grpc("health-watches", "/grpc.health.v1.Health/Watch", 2000, static _ => Unary(Field(1, new byte[100_000])))
             with { Caller = FloodCaller.Anonymous },
+        Grpc("unfinished-calls", Etcd + "KV/Put", 2 * Streams, static _ => Streaming()),
         Grpc("keep-alives", Etcd + "Lease/LeaseKeepAlive", Streams, static _ => Streaming()),
         Grpc("watch-streams", Etcd + "Watch/Watch", Streams, static at => Streaming(Watch(at.Number))),
         Grpc("watches", Etcd + "Watch/Watch", 8, static _ => Streaming(Enumerable.Range(0, 10_000).Select(Watch))),

@@ -20,18 +20,6 @@ internal sealed partial class FloodClient
         await FinishAsync(response, reads);
     }
 
-    /// <summary>Sends a short read that waits for a revision which never comes.</summary>
-    public async Task ReadTheFutureAsync(Attempt attempt)
-    {
-        using var request = NewRequest(attempt, "GET", "/v1/kv/a?wait=1m", null);
-        // A session token ends with its revision.
-        request.Headers.Add("Raft-Session", $"{cluster.Session[..^6]}zzzzzz");
-        request.Headers.Add("Raft-Consistency", "session");
-        request.Headers.Add("Raft-Fallback", "fail");
-        using var response = await _http.SendAsync(request, End);
-        await FinishAsync(response, reads: true);
-    }
-
     /// <summary>Follows a feed on an HTTP/1.1 connection of its own.</summary>
     public async Task FollowAsync(Attempt attempt, string target)
     {

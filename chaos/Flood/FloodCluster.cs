@@ -30,9 +30,6 @@ internal sealed class FloodCluster(FloodOptions options, CancellationToken stop)
     /// <summary>The leader and then a follower, as <see cref="FindLeaderAsync"/> found them last.</summary>
     public Uri[] Targets { get; private set; } = [];
 
-    /// <summary>The session token of the administrator's last response.</summary>
-    public string Session { get; private set; } = "";
-
     /// <summary>The address of a server that never responds.</summary>
     public string SilentUrl => $"http://{_silent.LocalEndpoint}";
 
@@ -101,7 +98,6 @@ internal sealed class FloodCluster(FloodOptions options, CancellationToken stop)
             {
                 using var sent = await _http.SendAsync(request, stop);
                 last = await sent.Content.ReadAsStringAsync(stop);
-                Session = sent.Headers.TryGetValues("Raft-Session", out var tokens) ? tokens.First() : Session;
                 if (sent.IsSuccessStatusCode || (verb == "DELETE" && sent.StatusCode == HttpStatusCode.NotFound))
                 {
                     return last;

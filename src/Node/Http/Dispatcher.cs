@@ -132,6 +132,7 @@ internal sealed partial class Dispatcher(HttpServices api)
                 await call.RefuseAsync(Refusal(bad));
                 return;
             case OperationCanceledException or ConnectionResetException or IOException when call.Aborted.IsCancellationRequested:
+            case IOException { InnerException: ConnectionAbortedException or ConnectionResetException }:
                 // The client left; there is nobody to answer.
                 call.Abort();
                 return;

@@ -62,6 +62,9 @@ internal sealed class Watch : IDisposable
     /// <summary>When something was sent last.</summary>
     public long SentAt { get; set; }
 
+    /// <summary>How often in a row its next events got no memory.</summary>
+    public int Rejections { get; set; }
+
     /// <summary>Whether events come with the row as it was before.</summary>
     public bool WantsBefore { get; }
 

@@ -22,6 +22,9 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
     /// <summary>How many requests are answered one after the other.</summary>
     private const int MostTogether = 64;
 
+    /// <summary>How often the pause doubles while a watch gets no memory: up to 1.28 s.</summary>
+    private const int MostDoublings = 7;
+
     /// <summary>How often it looks whether there is a leader, and who wants to hear how far it is.</summary>
     private static readonly TimeSpan _period = TimeSpan.FromSeconds(1);
 
@@ -292,10 +295,11 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
             watch.SentAt = _hub.Time.GetTimestamp();
         }
 
+        watch.Rejections = step.Refusal is null ? 0 : watch.Rejections + 1;
         if (step.Refusal is not null)
         {
-            // Other answers have the memory just now.
-            Later(() => MakeDue(watch));
+            // Other answers have the memory just now. Each try reads events, and thousands of watches may wait.
+            Later(() => MakeDue(watch), _soon * (1 << Math.Min(watch.Rejections - 1, MostDoublings)));
         }
         else if (step.HasMore)
         {
@@ -304,11 +308,12 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
         }
     }
 
-    private void Later(Action act) => BackgroundTasks.Forget("watch timer", OnFailure.Log, LaterAsync(act));
+    private void Later(Action act, TimeSpan delay) =>
+        BackgroundTasks.Forget("watch timer", OnFailure.Log, LaterAsync(act, delay));
 
-    private async Task LaterAsync(Action act)
+    private async Task LaterAsync(Action act, TimeSpan delay)
     {
-        await Task.Delay(_soon, _hub.Time, call.Aborted)
+        await Task.Delay(delay, _hub.Time, call.Aborted)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
         act();
     }
@@ -332,7 +337,7 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
             else
             {
                 // The hub wakes nobody for what concerns nobody.
-                Later(Wake);
+                Later(Wake, _soon);
             }
         }
 
