@@ -26,7 +26,8 @@ internal static class Figures
     private static readonly HashSet<string> _takesNodes =
     [
         "kill-leader", "kill-follower", "pause-leader", "pause-follower", "isolate-leader", "depose-leader", "halves", "deaf-leader", "mute-leader", "bridge", "ring",
-        "rolling-restart", "snapshot", "membership", "bit-rot", "lose-disk", "lose-copy", "stale-copy", "crash-at-call", "unplug", "disk-error", "disk-full", "power-one",
+        "rolling-restart", "snapshot", "membership", "overlapping-changes", "old-folder",
+        "bit-rot", "lose-disk", "lose-copy", "stale-copy", "crash-at-call", "unplug", "disk-error", "disk-full", "power-one",
     ];
 
     /// <summary>Who lacks what others had applied so long before, in microseconds, is behind: it may have to be sent the rows first.</summary>

@@ -32,9 +32,10 @@ internal static class ViewCheck
             && !faults.Any(fault => IsMembership(fault) && fault.Nodes.Contains(node.Key) && fault.Begin <= pair.Second.End && pair.First.Begin <= fault.End)
         select new Violation(Promise.OneLeaderATerm, $"the term of {node.Key}", $"{pair.First.Term} or more", $"{pair.Second.Term}");
 
-    /// <summary>A member that is removed and joins anew, or loses its disk, has an empty disk, and no term yet.</summary>
+    /// <summary>A member that is removed and joins anew, or loses its disk, has no term yet. An old folder has an old one.</summary>
     private static bool IsMembership(FaultRecord fault) =>
-        fault.Fault is "membership" or "lose-disk" or "lose-disk-paused" or "lose-disk-isolated";
+        fault.Fault is "membership" or "overlapping-changes" or "lose-disk" or "lose-disk-paused" or "lose-disk-isolated"
+            or "old-folder";
 
     private static IEnumerable<Violation> States(IEnumerable<ViewRecord> views)
     {

@@ -42,6 +42,9 @@ internal static class FaultList
         new HalfSnapshotFault("half-snapshot", "a node that was away is sent rows when only so many are up that it would have to count; then all are killed"),
         new LateRequestFault("late-request", "a request of the leader arrives after later ones, on a connection that was given up; then all are killed"),
         new MembershipFault("membership", "a fresh node joins and gets a vote; a member is removed and joins anew with an empty disk; the fresh one goes"),
+        new MembershipFault(
+            "overlapping-changes", "a voter is demoted and a node joins while another voter is rebuilt", overlaps: true),
+        new OldFolderFault("old-folder", "a node starts on an old copy of its log, vote and rows", withReplicas: false),
         new CompactFault("compact", "old history is dropped"),
         new BitRotFault("bit-rot", "bits of a stopped node's log and rows turn"),
         new LostDiskFault("lose-disk", "a node comes back with an empty data folder", isWhole: true),

@@ -9,7 +9,10 @@ namespace RaftCluster.Chaos.Faults;
 /// Members change while everything else goes on: a fresh node joins as a learner and gets a vote, which it loses and gets again
 /// perhaps; a member is removed and joins anew with an empty disk; the fresh one is removed. Then the members are who they were.
 /// </summary>
-internal sealed class MembershipFault(string name, string what) : Fault(name, what)
+/// <param name="name">Its name.</param>
+/// <param name="what">What it does.</param>
+/// <param name="overlaps">Whether the changes are made beside each other and beside a rebuild instead.</param>
+internal sealed partial class MembershipFault(string name, string what, bool overlaps = false) : Fault(name, what)
 {
     private const int Removed = 9;
 
@@ -19,6 +22,9 @@ internal sealed class MembershipFault(string name, string what) : Fault(name, wh
 
     /// <inheritdoc/>
     public override bool TakesLong => true;
+
+    /// <inheritdoc/>
+    public override int LeastNodes => overlaps ? 3 : 1;
 
     /// <inheritdoc/>
     public override bool NeedsShim => true;
@@ -34,6 +40,12 @@ internal sealed class MembershipFault(string name, string what) : Fault(name, wh
 
         using (own)
         {
+            if (overlaps)
+            {
+                await OverlapAsync(context, chance, spare, report);
+                return;
+            }
+
             report.Meets(spare.Id);
             if (await JoinAsync(context, spare, chance))
             {

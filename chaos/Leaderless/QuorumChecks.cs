@@ -104,7 +104,8 @@ internal static class QuorumChecks
     {
         // The node may notice the damage at any later time.
         "bit-rot" => true,
-        "lose-copy" or "lose-disk" or "lose-disk-paused" or "lose-disk-isolated" => write.Begin < fault.End,
+        "lose-copy" or "lose-disk" or "lose-disk-paused" or "lose-disk-isolated" or "overlapping-changes" =>
+            write.Begin < fault.End,
         // A member that leaves delivers first, unless it can't be reached.
         "membership" => write.Begin < fault.End && faults.Any(fault.Overlaps),
         _ => false,

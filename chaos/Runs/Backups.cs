@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using System.Text.Json;
 using RaftCluster.Chaos.Cluster;
 using RaftCluster.Chaos.Faults;
 using RaftCluster.Chaos.History;
@@ -14,6 +15,7 @@ namespace RaftCluster.Chaos.Runs;
 internal sealed class Backups(FaultContext context, Random chance)
 {
     private const int Kept = 2;
+    private const int FirstWithNewFences = 6;
 
     private static readonly TimeSpan _pace = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(60);
@@ -26,6 +28,7 @@ internal sealed class Backups(FaultContext context, Random chance)
     ];
 
     private readonly List<Taken> _taken = [];
+    private (Taken Full, Taken Increment)? _increment;
     private int _number;
 
     /// <summary>Takes one now and then, until it is told to stop.</summary>
@@ -41,6 +44,22 @@ internal sealed class Backups(FaultContext context, Random chance)
 
     /// <summary>Takes one from any node.</summary>
     public async Task TakeAsync()
+    {
+        if (await SaveAsync(query: "") is not { } taken)
+        {
+            return;
+        }
+
+        _taken.Add(taken);
+        foreach (var old in _taken[..^Math.Min(Kept, _taken.Count)])
+        {
+            File.Delete(old.File);
+        }
+
+        _taken.RemoveRange(0, Math.Max(0, _taken.Count - Kept));
+    }
+
+    private async Task<Taken?> SaveAsync(string query)
     {
         var node = context.Nodes[chance.Next(context.Nodes.Count)];
         var file = Path.Combine(context.Folder, string.Create(CultureInfo.InvariantCulture, $"{++_number}.raftbackup"));
@@ -58,11 +77,11 @@ internal sealed class Backups(FaultContext context, Random chance)
         try
         {
             using var client = new HttpClient { BaseAddress = node.Http, Timeout = _timeLimit };
-            using var answer = await client.GetAsync(new Uri("/v1/snapshot", UriKind.Relative), HttpCompletionOption.ResponseHeadersRead, CancellationToken.None);
+            using var answer = await client.GetAsync(new Uri($"/v1/snapshot{query}", UriKind.Relative), HttpCompletionOption.ResponseHeadersRead, CancellationToken.None);
             if (!answer.IsSuccessStatusCode)
             {
                 context.Journal.Add(asked with { End = context.Journal.Now, Error = $"{(int)answer.StatusCode} {await answer.Content.ReadAsStringAsync(CancellationToken.None)}" });
-                return;
+                return null;
             }
 
             var revision = long.Parse(answer.Headers.GetValues("Raft-Revision").Single(), CultureInfo.InvariantCulture);
@@ -73,19 +92,14 @@ internal sealed class Backups(FaultContext context, Random chance)
 
             var done = asked with { End = context.Journal.Now, Outcome = Outcome.Ok, Revision = revision };
             context.Journal.Add(done);
-            _taken.Add(new Taken(file, done));
-            foreach (var old in _taken[..^Math.Min(Kept, _taken.Count)])
-            {
-                File.Delete(old.File);
-            }
-
-            _taken.RemoveRange(0, Math.Max(0, _taken.Count - Kept));
+            return new Taken(file, done);
         }
         catch (Exception broken) when (broken is HttpRequestException or IOException or OperationCanceledException)
         {
             // A node that was killed or paused meanwhile: what came of it is half a backup.
             File.Delete(file);
             context.Journal.Add(asked with { End = context.Journal.Now, Error = broken.Message });
+            return null;
         }
     }
 
@@ -95,29 +109,80 @@ internal sealed class Backups(FaultContext context, Random chance)
     {
         foreach (var backup in _taken)
         {
-            await RestoreAsync(backup);
+            await RestoreAsync([backup.File], backup.Save);
+        }
+
+        if (_increment is ({ } full, { } increment))
+        {
+            // What was acknowledged before the full backup began is in every later revision.
+            var revision = chance.NextInt64(full.Save.Revision!.Value, increment.Save.Revision!.Value + 1);
+            await RestoreAsync(
+                [full.File, increment.File, "--to-revision", revision.ToString(CultureInfo.InvariantCulture)],
+                increment.Save with { Begin = full.Save.Begin, Revision = revision });
         }
     }
 
-    private async Task RestoreAsync(Taken backup)
+    /// <summary>Takes an increment on the oldest backup that is kept, unless that history is dropped.</summary>
+    public async Task TakeIncrementAsync()
     {
-        var name = Path.GetFileNameWithoutExtension(backup.File);
-        var (data, member) = (Path.Combine(context.Folder, $"restored-{name}"), MemberAddress.Make(1)[0]);
-        string[] place = ["--data", data, "--node", "r1", "--http", member.Url.GetLeftPart(UriPartial.Authority), "--peer", member.Peer];
-        var (code, said) = await OfflineAsync(["backup", "restore", backup.File, .. place]);
+        if (_taken is [var full, ..]
+            && await SaveAsync(string.Create(CultureInfo.InvariantCulture, $"?since={full.Save.Revision}")) is { } taken)
+        {
+            _increment = (full, taken);
+        }
+    }
+
+    /// <summary>Recovers a copy of one node's folder, after all nodes have agreed and stopped. Nothing may be lost.</summary>
+    /// <exception cref="HarnessException">The recovered cluster does not answer as it should.</exception>
+    public async Task RecoverAsync()
+    {
+        var sound = context.Nodes.Where(node => node != context.Rotten).ToList();
+        if (_taken is not [.., var last] || sound.Count == 0 || context.Nodes.Any(node => node.IsUp))
+        {
+            return;
+        }
+
+        var (survivor, data) = (sound[chance.Next(sound.Count)], Path.Combine(context.Folder, "recovered"));
+        await Tool.RunAsync("cp", "-a", context.Group.DataOf(survivor), data);
+        var now = context.Journal.Now;
+        await ExamineAsync(
+            ["recover", "--data", data, "--i-accept-data-loss"],
+            survivor.Id,
+            data,
+            MemberAddress.Make(1)[0],
+            last.Save with { Key = "recovered", Node = survivor.Id, Begin = now, End = now, Revision = null });
+    }
+
+    private Task RestoreAsync(string[] source, Operation save)
+    {
+        var data = Path.Combine(context.Folder, $"restored-{Path.GetFileNameWithoutExtension(save.Key)}");
+        var member = MemberAddress.Make(1)[0];
+        return ExamineAsync(["backup", "restore", .. source, .. PlaceOf("r1", data, member)], "r1", data, member, save);
+    }
+
+    private static string[] PlaceOf(string id, string data, MemberAddress member) =>
+        ["--data", data, "--node", id, "--http", member.Url.GetLeftPart(UriPartial.Authority), "--peer", member.Peer];
+
+    /// <summary>Runs a command that makes a cluster of one, starts that, and writes down its rows.</summary>
+    private async Task ExamineAsync(string[] command, string id, string data, MemberAddress member, Operation save)
+    {
+        var (code, said) = await OfflineAsync(command);
         if (code != 0)
         {
             context.Violate(new(
-                Checks.Promise.BackupsRestore, $"{backup.Save.Key} of {backup.Save.Node}", "a backup that is restored, for the node sent all of it", $"exit code {code}, '{said}'"));
+                Checks.Promise.BackupsRestore, $"{save.Key} of {save.Node}", $"'{command[0]}' that succeeds, for all is there", $"exit code {code}, '{said}'"));
             return;
         }
 
         await using var node = new NodeProcess(
-            context.Program, "r1", member.Url, [.. place, "--exit-with-parent"], new Dictionary<string, string>(), Path.Combine(context.Folder, $"restored-{name}.out"));
+            context.Program, id, member.Url, [.. PlaceOf(id, data, member), "--exit-with-parent"], new Dictionary<string, string>(), $"{data}.out");
         node.Start();
-        if (!await Until.IsAsync(_timeLimit, async () => await NodeView.OfAsync(node, NodeView.Short) is { Role: "leader" }))
+        if (await Until.HasAsync(
+            _timeLimit,
+            async () => await NodeView.OfAsync(node, NodeView.Short) is { Role: "leader" } view ? view : null,
+            CancellationToken.None) is not { } started)
         {
-            context.Violate(new(Checks.Promise.BackupsRestore, backup.Save.Key, $"a cluster of one that serves within {_timeLimit.TotalSeconds} s", node.End));
+            context.Violate(new(Checks.Promise.BackupsRestore, save.Key, $"a cluster of one that serves within {_timeLimit.TotalSeconds} s", node.End));
             return;
         }
 
@@ -125,31 +190,53 @@ internal sealed class Backups(FaultContext context, Random chance)
         foreach (var (workload, prefix) in _parts)
         {
             var (rows, _) = await Pages.ReadAsync(target => GetAsync(connection, target), prefix);
-            context.Journal.Add(backup.Save with
+            context.Journal.Add(save with
             {
                 Workload = workload,
                 Kind = OperationKind.List,
                 Key = prefix,
+                Revision = save.Revision ?? started.Revision,
                 Consistency = Consistency.Local,
                 Rows = [.. rows.Select(row => prefix == LedgerClient.FillerPrefix ? row with { Value = LedgerClient.Short(row.Value) } : row)],
             });
         }
 
+        await CheckFenceAsync(connection, save);
         node.Kill();
         await node.GoneAsync();
         Directory.Delete(data, recursive: true);
     }
 
-    private static async Task<HttpAnswer> GetAsync(HttpConnection connection, string target)
+    /// <summary>A new history must give out no fence that the old one has given, also after the backup was taken.</summary>
+    private async Task CheckFenceAsync(HttpConnection connection, Operation save)
+    {
+        using var members = JsonDocument.Parse((await GetAsync(connection, "/v1/members")).Body);
+        if (!members.RootElement.TryGetProperty("stateVersion", out var version) || version.GetInt32() < FirstWithNewFences)
+        {
+            return;
+        }
+
+        using var granted = JsonDocument.Parse((await AskAsync(connection, "PUT", "/v1/locks/after-the-run")).Body);
+        var fence = granted.RootElement.GetProperty("fence").GetInt64();
+        var highest = context.Journal.Records.OfType<Operation>().Max(operation => operation.Fence);
+        if (fence <= highest)
+        {
+            context.Violate(new(Checks.Promise.BackupsRestore, $"a lock in {save.Key}", $"a fence above {highest}", $"{fence}"));
+        }
+    }
+
+    private static Task<HttpAnswer> GetAsync(HttpConnection connection, string target) => AskAsync(connection, "GET", target);
+
+    private static async Task<HttpAnswer> AskAsync(HttpConnection connection, string method, string target)
     {
         try
         {
-            var answer = await connection.SendAsync("GET", target, body: null, ("Raft-Wait", "20s"));
-            return answer.Status == 200 ? answer : throw new HarnessException($"a restored cluster answers GET {target} with {answer.Status} {answer.Text}");
+            var answer = await connection.SendAsync(method, target, body: null, ("Raft-Wait", "20s"));
+            return answer.Status == 200 ? answer : throw new HarnessException($"a restored cluster answers {method} {target} with {answer.Status} {answer.Text}");
         }
         catch (Exception silent) when (silent is IOException or NotSentException or TimeoutException)
         {
-            throw new HarnessException($"a restored cluster does not answer GET {target}: {silent.Message}");
+            throw new HarnessException($"a restored cluster does not answer {method} {target}: {silent.Message}");
         }
     }
 

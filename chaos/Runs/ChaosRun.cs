@@ -279,6 +279,7 @@ internal sealed class ChaosRun : IAsyncDisposable
         if (_asked.Mutant is null)
         {
             await backups.TakeAsync();
+            await backups.TakeIncrementAsync();
         }
 
         await load.EndAsync();
@@ -287,6 +288,8 @@ internal sealed class ChaosRun : IAsyncDisposable
         await new Ending(Context, load, world).RunAsync(doing => Phase = doing);
         Phase = "restoring backups";
         await backups.RestoreAllAsync();
+        Phase = "recovering a node's folder";
+        await backups.RecoverAsync();
     }
 
     private async Task RecoverAsync()

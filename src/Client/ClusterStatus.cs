@@ -36,6 +36,9 @@ public sealed record ClusterStatus
     /// <summary>The running hash over what it applied: equal on all nodes at equal revisions.</summary>
     public string? StateHash { get; init; }
 
+    /// <summary>Why this node can't connect to the leader although it hears it; null when it can.</summary>
+    public string? LeaderUnreachable { get; init; }
+
     /// <summary>Why this node is being rebuilt from the others; null when it is not.</summary>
     public string? Rebuilding { get; init; }
 

@@ -64,6 +64,9 @@ public sealed record ConsensusOptions
     /// <summary>Who decides that this node stands for election.</summary>
     public FailoverMode Failover { get; init; }
 
+    /// <summary>Whether a new cluster begins only when all its voters are there, and not a majority alone.</summary>
+    public bool NeedsAllToBegin { get; init; }
+
     /// <summary>How far the clocks of two nodes may differ.</summary>
     public TimeSpan MaximumClockSkew { get; init; } = TimeSpan.FromSeconds(30);
 

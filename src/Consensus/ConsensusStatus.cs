@@ -127,5 +127,10 @@ public sealed record ConsensusStatus(
     /// Why it gives no vote yet. That is also so for a voter that has come to a running cluster with an empty folder.
     /// </summary>
     public string? Rebuilding =>
-        RebuildReason ?? (IsNew && LastIndex > 0 && Role != Role.Learner ? "its folder was empty" : null);
+        RebuildReason ?? (IsNew && HasBegun && Role != Role.Learner ? "its folder was empty" : null);
+
+    /// <summary>Why this follower can't call the leader, although it hears it; null when it can.</summary>
+    public string? LeaderUnreachable { get; init; }
+
+    private bool HasBegun => LastIndex > 0 || Leader is not null;
 }

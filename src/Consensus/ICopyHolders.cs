@@ -66,7 +66,7 @@ internal interface ICopyDuties
 
     /// <summary>Has the copies get ready for a member to gain or lose its vote, and waits a moment for that.</summary>
     /// <param name="node">The member.</param>
-    /// <param name="isAlive">Whether the leader hears of it: a dead one delivers nothing.</param>
+    /// <param name="isAlive">Whether it does not count as dead: a dead one delivers nothing.</param>
     /// <param name="cancellation">Ends the wait.</param>
     /// <returns>Why the change must wait; null when it may be made.</returns>
     ValueTask<string?> PrepareVoteChangeAsync(string node, bool isAlive, CancellationToken cancellation);
@@ -80,6 +80,9 @@ internal interface ICopyDuties
     /// <summary>Has a member hand its partitions of placed tables over, before it is removed.</summary>
     /// <inheritdoc cref="PrepareVoteChangeAsync"/>
     ValueTask<RemovalWait?> PrepareLeavingAsync(string node, bool isAlive, CancellationToken cancellation);
+
+    /// <summary>Whether a member has begun to hand its partitions over for its removal, under any leader.</summary>
+    bool IsLeaving(string node);
 }
 
 /// <summary>Why a member can't be removed now.</summary>

@@ -30,7 +30,11 @@ public abstract record MemberChange(string Id)
     internal sealed record Raise(int StateVersion) : MemberChange("");
 
     /// <summary>A member belongs to the cluster no more.</summary>
-    public sealed record Remove(string Id) : MemberChange(Id);
+    public sealed record Remove(string Id) : MemberChange(Id)
+    {
+        /// <summary>Whether the member counts as dead at once if it does not respond. It then hands no rows over.</summary>
+        public bool IsDead { get; init; }
+    }
 }
 
 /// <summary>Why a change of membership is refused.</summary>

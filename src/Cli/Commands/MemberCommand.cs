@@ -103,9 +103,16 @@ internal static class MemberCommand
     private static Command Removing(Terminal terminal, GlobalOptions globals)
     {
         var id = Id("id", "The member's name.");
-        var command = new Command("remove", "Removes a member; its node stops itself.") { id };
+        var dead = new Option<bool>("--dead")
+        {
+            Description = "Gives the member up if it does not answer, with the rows that only it has.",
+        };
+        var command = new Command("remove", "Removes a member; its node stops itself.") { id, dead };
         command.SetAction(Change(terminal, globals, (context, client) =>
-            new MemberRemoval(context, client, context.Parsed.GetRequiredValue(id)).RunAsync()));
+            new MemberRemoval(context, client, context.Parsed.GetRequiredValue(id))
+            {
+                IsDead = context.Parsed.GetValue(dead),
+            }.RunAsync()));
         return command;
     }
 

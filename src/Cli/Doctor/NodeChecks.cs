@@ -97,6 +97,13 @@ internal static class NodeChecks
                 "Wait: it gives no vote until then. 'raftctl status' shows how far it is; see why its disk lost what it had.");
         }
 
+        if (status.LeaderUnreachable is { } why)
+        {
+            yield return new Finding(
+                Severity.Critical, "leader", patient.Name, $"serves no writes and no fresh reads: {why}",
+                "Every node must be able to connect to every other one: see the firewall of the leader's peer port.");
+        }
+
         if (status.Drained)
         {
             yield return new Finding(

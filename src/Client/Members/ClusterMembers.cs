@@ -41,6 +41,15 @@ public sealed class ClusterMembers
         SendAsync(Change(HttpMethod.Delete, Target(id), []), cancellation);
 
     /// <summary>
+    /// Removes a member that is lost for good, also one that had begun to hand its rows over. Rows of tables without a
+    /// leader that only this member has are lost. A member that responds is removed as by <see cref="RemoveAsync"/>.
+    /// </summary>
+    /// <param name="id">The member.</param>
+    /// <param name="cancellation">Gives up.</param>
+    public Task<MembershipInfo> RemoveDeadAsync(string id, CancellationToken cancellation = default) =>
+        SendAsync(Change(HttpMethod.Delete, $"{Target(id)}?dead=true", []), cancellation);
+
+    /// <summary>
     /// Raises the cluster's state version to the newest, which ends the way back to an older release. It is refused
     /// with <c>not-supported</c> while a member runs an older one.
     /// </summary>

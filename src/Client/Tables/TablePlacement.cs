@@ -13,7 +13,11 @@ namespace RaftCluster.Client;
 /// <param name="Warnings">What an operator should know, each with its cause.</param>
 public sealed record TablePlacement(
     string Table, int N, int Partitions, bool Settled, int Moving, int Waiting, int Degraded, bool Paused,
-    IReadOnlyList<MemberShare> Members, IReadOnlyList<string> Warnings);
+    IReadOnlyList<MemberShare> Members, IReadOnlyList<string> Warnings)
+{
+    /// <summary>The members that hold up moves or a removal; null when the node is older than 0.4.0.</summary>
+    public IReadOnlyList<string>? WaitsFor { get; init; }
+}
 
 /// <summary>A member's part of a placed table.</summary>
 /// <param name="Node">The member.</param>

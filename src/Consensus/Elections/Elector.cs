@@ -46,6 +46,9 @@ internal sealed partial class Elector(
         set => Tell(() => rules.IsDrained = value);
     }
 
+    /// <summary>What other nodes have told this one about the history.</summary>
+    public Func<VoteFloor>? Floor { private get; set; }
+
     /// <inheritdoc cref="ElectionRules.Refusal"/>
     public string? Refusal => Tell(() => rules.Refusal(View));
 
@@ -65,6 +68,7 @@ internal sealed partial class Elector(
                 Leads = raft.IsLeading,
                 KnowsLeader = raft.Leader is not null,
                 Disk = disk(),
+                Floor = Floor?.Invoke(),
                 Voters = peers.VoterNames,
                 LastLeader = contact.Last,
                 HeardAt = contact.HeardAt,

@@ -4,6 +4,7 @@ using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Consensus.Writes;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Hosting;
 
@@ -33,7 +34,10 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
             () => configurations.Newest(log).Index,
             (index, message) => Core!.Configurations.ToldRemoved(index, message))
         {
-            Lineage = () => storage.FirstWrite.LineageAt(rows.Applied),
+            Lineage = () => LineageOf(options, storage),
+            Testify = other => new Testimony(MarkOf(rows.Applied), Core!.Peers.Find(other)?.Watermark.Mark ?? default),
+            Testified = (other, lineage, testimony) => Core!.SetBack.Hear(
+                other, testimony, sharesHistory: LineageOf(options, storage).IsSharedWith(lineage)),
             LacksWritesOf = other => storage.FirstWrite.IsMissing(other, rows.Applied),
             Inherit = sender => storage.FirstWrite.Inherit(sender.Began),
         };
@@ -82,7 +86,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
         Copies = new VoterCopies(options, core.Callers, core.Peers, core.Rebuild, core.Membership);
         Report = new StatusReport(
             options, log, votes, progress, configurations, core.Peers, core.Known, core.Proposer, core.Elector,
-            core.Contact, core.States, receiver, core.Rebuild, storage.FirstWrite, time);
+            core.Contact, core.States, receiver, core.Rebuild, core.SetBack, core.Reach, storage.FirstWrite, time);
         _service = new PeerService(options, core, receiver, Report, Copies, time);
         Server = new PeerServer(identity, core.Callers, clocks, options, logger);
         raft.LeaderChanged += (_, leader) =>
@@ -116,6 +120,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
     public async Task StartAsync(CancellationToken token)
     {
         await Core.StartAsync(() => Server.Open(_service), token).ConfigureAwait(false);
+        Core.Reach.Start();
         _compactor.Start();
     }
 
@@ -134,6 +139,19 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
         await _applying.CloseAsync().ConfigureAwait(false);
         await Shelf.DisposeAsync().ConfigureAwait(false);
         await _receiver.DisposeAsync().ConfigureAwait(false);
+    }
+
+    private static LogMark MarkOf(AppliedPosition applied) => new(applied.Term, applied.Index);
+
+    private static Lineage LineageOf(ConsensusOptions options, NodeStorage storage)
+    {
+        // Up to the first version, a new cluster may yet draw its origin.
+        var committed = storage.Committed.Configuration;
+        var isFinal = committed.StateVersion > ConsensusOptions.FirstVersion;
+        return storage.FirstWrite.LineageAt(storage.Rows.Applied) with
+        {
+            HistoryId = isFinal ? committed.HistoryIdIn(options.ClusterId) : 0,
+        };
     }
 
     private static partial class Log

@@ -102,8 +102,10 @@ internal sealed partial class PeerServer(
         try
         {
             var protocol = identity.Protocols.With(hello.Protocols)!.Value;
+            identity.Testified?.Invoke(hello.From, hello.Lineage, hello.Testimony);
             var welcome = new Frame.WelcomeBody(
-                clocks.Now, protocol, identity.StateVersion, identity.Lineage(), clocks.Confirmed);
+                clocks.Now, protocol, identity.StateVersion, identity.Lineage(), clocks.Confirmed,
+                identity.Testify(hello.From));
             await output.WriteAsync(Frame.Welcome(welcome)).ConfigureAwait(false);
             while (await ReadAsync(input, connection.ConnectionClosed).ConfigureAwait(false) is { } frame)
             {

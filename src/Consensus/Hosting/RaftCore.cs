@@ -74,13 +74,19 @@ internal sealed partial class RaftCore : IAsyncDisposable
 
         // Elections.
         Contact = new LeaderContact(time);
-        var rules = new ElectionRules(self, options.Failover, timeout, chance) { IsDrained = storage.IsDrained };
+        var rules = new ElectionRules(self, options.Failover, timeout, chance)
+        {
+            IsDrained = storage.IsDrained,
+            NeedsAllToBegin = options.NeedsAllToBegin,
+        };
         Elector = new Elector(rules, raft, log, peers, Contact, () => rebuild.Disk, options.Measures, time, logger);
         Detector = new FailureDetector(Contact, peers, options, Elector.LeaderGone, time, logger);
         HandOver = new HandOver(raft, log, peers, Proposer, known.Watch, () => persistent.LeaderTerm, options);
         Changes = new LeadershipChanges(
             options, persistent, peers, raft, known, ReadIndex, Proposer, HandOver, Elector, storage, time, logger);
         _ready = new ReadyLinks(peers, options);
+        Reach = new LeaderReach(options, known, peers, Contact, Changes, time, logger);
+        SetBack = new SetBackWatch(log, votes, progress, () => rebuild.Disk == DiskState.Whole, Elector.Outdated, logger);
 
         // Members.
         Callers = new CallerMembership(lists, log, progress);
@@ -147,6 +153,11 @@ internal sealed partial class RaftCore : IAsyncDisposable
 
     public LeadershipChanges Changes { get; }
 
+    /// <summary>Whoever has real connections starts it.</summary>
+    public LeaderReach Reach { get; }
+
+    public SetBackWatch SetBack { get; }
+
     public CallerMembership Callers { get; }
 
     public ConfigurationWatch Configurations { get; }
@@ -179,7 +190,10 @@ internal sealed partial class RaftCore : IAsyncDisposable
             {
                 return new AppendReply(result.Term, result.Value.LastIndex, (byte)result.Value.Result)
                 {
-                    Recovery = recovery,
+                    Recovery = recovery == RecoveryStage.Done && SetBack.Reason is not null
+                        ? RecoveryStage.CatchingUp
+                        : recovery,
+                    CannotCall = Reach.WhyNot(leader) is not null,
                 };
             }
 
@@ -215,7 +229,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
         Elector.Start();
         Rebuild.Start();
         _keeper.Start();
-        Configurations.LookForRemoval();
+        Configurations.LookForRemoval(Progress.Committed);
     }
 
     /// <summary>Stops following and leading.</summary>
@@ -252,6 +266,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
         if (isCurrent)
         {
             Contact.Begin();
+            Configurations.HeardCommit(request.Committed);
         }
 
         try
@@ -272,6 +287,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
             if (isHeard)
             {
                 States.Claimed(leader, request.State);
+                Peers.Find(leader)?.Watermark.Raise(request.Term, request.Committed);
             }
         }
     }
@@ -282,6 +298,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
     private async Task StopElectionsAsync()
     {
         Detector.Dispose();
+        await Reach.DisposeAsync().ConfigureAwait(false);
         await Elector.DisposeAsync().ConfigureAwait(false);
         await _ready.DisposeAsync().ConfigureAwait(false);
     }
@@ -290,6 +307,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
     private void SetCallbacks(VoterMatches matches, ILogger logger)
     {
         Versions.Change = ChangeUnlessPausedAsync;
+        Elector.Floor = () => SetBack.Floor;
         Persistent.Voting = Rebuild.Found;
         Raft.Adopt = Configurations.AdoptNewestAsync;
         Raft.Left = _feeds.Left;
@@ -298,7 +316,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
             Committed?.Invoke();
             Known.Watch.Look();
             _feeds.Wake();
-            Configurations.LookForRemoval();
+            Configurations.LookForRemoval(Progress.Committed);
         });
         Raft.LeaderChanged += (_, leader) =>
         {

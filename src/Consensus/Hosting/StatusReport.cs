@@ -23,6 +23,8 @@ internal sealed class StatusReport(
     StateComparison states,
     SnapshotReceiver receiver,
     Rebuild rebuild,
+    SetBackWatch setBack,
+    LeaderReach reach,
     FirstWrite firstWrite,
     TimeProvider time)
 {
@@ -54,7 +56,8 @@ internal sealed class StatusReport(
                 Origin = configuration.Configuration.Origin,
                 FirstIndex = log.FirstIndex,
                 FirstWriteTime = firstWrite.Time,
-                RebuildReason = rebuild.Reason,
+                RebuildReason = rebuild.Reason ?? setBack.Reason,
+                LeaderUnreachable = reach.WhyNot(leader?.Id),
                 IsNew = rebuild.IsNew,
                 StateVersion = options.StateVersionOf(configuration.Configuration),
                 OwnStateVersion = options.StateVersion,
@@ -74,7 +77,7 @@ internal sealed class StatusReport(
         {
             var term = votes.Term;
             var leader = known.LeaderIn(term);
-            var (role, rebuilding) = (known.RoleUnder(leader), !rebuild.IsOver);
+            var (role, rebuilding) = (known.RoleUnder(leader), !rebuild.IsOver || setBack.Reason is not null);
             var kept = Volatile.Read(ref _leadership);
             if (kept is null || kept.Role != role || !ReferenceEquals(kept.Leader, leader) || kept.Term != term
                 || kept.IsRebuilding != rebuilding)

@@ -17,6 +17,7 @@ internal sealed class ConfigurationWatch(
 {
     private readonly TaskCompletionSource<string> _removed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private ClusterConfiguration? _adopted;
+    private long _leaderCommit;
 
     /// <summary>Completes when this node is certain that it is a member no more, with the reason.</summary>
     public Task<string> Removed => _removed.Task;
@@ -59,9 +60,19 @@ internal sealed class ConfigurationWatch(
         }
     }
 
+    /// <summary>A leader says how much it has committed.</summary>
+    public void HeardCommit(long index) => Volatile.Write(ref _leaderCommit, index);
+
     /// <summary>Whether this node is a member no more by what is committed here.</summary>
-    public void LookForRemoval()
+    /// <param name="reached">How much that is.</param>
+    /// <remarks>A node that catches up may pass an old removal, after which it was added again.</remarks>
+    public void LookForRemoval(long reached)
     {
+        if (reached < Volatile.Read(ref _leaderCommit))
+        {
+            return;
+        }
+
         if (!_removed.Task.IsCompleted && callers.Committed is var committed && committed.Configuration.Find(options.Self.Id) is null)
         {
             _removed.TrySetResult(ExclusionMessages.RemovalOf(options.Self.Id, committed));

@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using DotNext.Net.Cluster;
 using DotNext.Net.Cluster.Consensus.Raft;
 using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Log;
@@ -38,11 +39,20 @@ internal sealed partial class MembershipChanges(
     TimeProvider time,
     ILogger logger)
 {
+    private const string AnotherChange = "another change of the membership is under way";
+
+    private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(5);
+
+    private readonly ReplicaGate _replicas = new(rules, time);
     private int _underWay;
     private long _ledSince;
 
     /// <summary>The copies of tables without a leader, which the voters hold; null while this node serves none.</summary>
-    public ICopyDuties? Copies { get; set; }
+    public ICopyDuties? Copies
+    {
+        get => _replicas.Duties;
+        set => _replicas.Duties = value;
+    }
 
     /// <summary>What this node, as the leader, knows of the members now.</summary>
     public MembershipView View
@@ -58,11 +68,13 @@ internal sealed partial class MembershipChanges(
                     ? new MemberHealth(peer.LastContact, Math.Max(0, log.LastIndex - match), match)
                     {
                         IsRecovering = peer.Recovery != RecoveryStage.Done,
+                        HasFailed = peer.Status == ClusterMemberStatus.Unavailable,
                     }
                     : new MemberHealth(null, log.LastIndex, 0))
             {
                 KnowsNames = id => id == self || peers.Find(id)?.Link?.KnowsNames == true,
                 StateVersionOf = id => id == self ? stateVersion : peers.Find(id)?.Link?.StateVersion ?? 0,
+                LedFor = time.GetElapsedTime(Volatile.Read(ref _ledSince)),
                 DrawOrigin = static () => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))),
             };
         }
@@ -71,43 +83,98 @@ internal sealed partial class MembershipChanges(
     /// <summary>Makes a change, or says why not.</summary>
     /// <param name="change">What is asked for.</param>
     /// <param name="cancellation">Ends the wait for its commit: the answer is then unknown.</param>
+    /// <remarks>
+    /// The replicas may take hours to get ready for a change, and may need another change for that. So a change takes
+    /// its turn only after they are ready, and is decided again then.
+    /// </remarks>
     public async ValueTask<MembershipAnswer> ChangeAsync(MemberChange change, CancellationToken cancellation)
     {
-        if (Interlocked.Exchange(ref _underWay, 1) != 0)
-        {
-            return new MembershipAnswer.Refused(MembershipRefusal.ChangeInProgress, "another change of the membership is under way");
-        }
-
         try
         {
             var term = persistent.LeaderTerm;
-            if (!raft.LeadsWithCommit || raft.Term != term)
+            if (!LeadsIn(term))
             {
                 return new MembershipAnswer.NotLeader();
             }
 
-            switch (await DecideAsync(change, cancellation).ConfigureAwait(false))
+            var before = configurations.Newest(log);
+            var decision = await DecideAsync(change, cancellation).ConfigureAwait(false);
+            if (decision is not MembershipDecision.Propose { Next: var next })
             {
-                case MembershipDecision.Nothing:
-                    return new MembershipAnswer.Done(configurations.Newest(log), Changed: false);
-                case MembershipDecision.Refuse no:
-                    return new MembershipAnswer.Refused(no.Reason, no.Detail);
-                case MembershipDecision.HandOverFirst:
-                    Log.HandsOver(logger, change.Id);
-                    return await handOver(cancellation).ConfigureAwait(false) is LeadershipResult.Refused stays
-                        ? new MembershipAnswer.Refused(MembershipRefusal.NobodyToLead, $"{change.Id} leads, and can't hand over: {stays.Why}")
-                        : new MembershipAnswer.NotLeader();
-                case MembershipDecision.Propose propose:
-                    return await AwaitCopiesAsync(term, change, propose.Next, cancellation).ConfigureAwait(false)
-                        ?? await ProposeAsync(term, propose.Next, cancellation).ConfigureAwait(false);
-                case var other:
-                    throw new StateMachine.InvariantException($"no way to carry out {other}");
+                return await ConcludeAsync(change, decision, cancellation).ConfigureAwait(false);
             }
+
+            if (await _replicas.AwaitAsync(change, next, () => View, cancellation).ConfigureAwait(false) is { } waits)
+            {
+                return LeadsIn(term) ? waits : new MembershipAnswer.NotLeader();
+            }
+
+            return await CommitAsync(term, before, change, cancellation).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
         {
             // Nothing was proposed: what comes after that catches it itself.
             return new MembershipAnswer.NotLeader();
+        }
+    }
+
+    /// <summary>This node leads from now on.</summary>
+    public void Elected() => Volatile.Write(ref _ledSince, time.GetTimestamp());
+
+    /// <summary>
+    /// Looks again before it says no for a member's sake, if that member may be well by its next heartbeat: a leader
+    /// of a moment ago has not heard of everybody, and a member may have caught up or restarted just now.
+    /// </summary>
+    private async ValueTask<MembershipDecision> DecideAsync(MemberChange change, CancellationToken cancellation)
+    {
+        var begun = time.GetTimestamp();
+        while (true)
+        {
+            var view = View;
+            var decision = rules.Decide(view, change);
+            var mayChange = view.LedFor < young || (time.GetElapsedTime(begun) < young && IsAnyInFlux(view));
+            if (decision is not MembershipDecision.Refuse
+                { Reason: MembershipRefusal.WouldLoseQuorum or MembershipRefusal.LearnerBehind or MembershipRefusal.MembersTooOld }
+                || !mayChange || cancellation.IsCancellationRequested)
+            {
+                return decision;
+            }
+
+            await Task.Delay(_pause, time, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private bool IsAnyInFlux(MembershipView view) => view.Current.Members.Any(
+        member => view.HealthOf(member.Id) is var health && health.LastContact <= young
+            && (health.IsRecovering || health.HasFailed));
+
+    private bool LeadsIn(long term) => raft.LeadsWithCommit && raft.Term == term;
+
+    /// <summary>Proposes a change for which the replicas got ready under the configuration <paramref name="before"/>.</summary>
+    private async ValueTask<MembershipAnswer> CommitAsync(
+        long term, ConfigurationAt before, MemberChange change, CancellationToken cancellation)
+    {
+        if (Interlocked.Exchange(ref _underWay, 1) != 0)
+        {
+            return new MembershipAnswer.Refused(MembershipRefusal.ChangeInProgress, AnotherChange);
+        }
+
+        try
+        {
+            if (!LeadsIn(term))
+            {
+                return new MembershipAnswer.NotLeader();
+            }
+
+            var decision = rules.Decide(View, change);
+            if (decision is not MembershipDecision.Propose { Next: var next })
+            {
+                return await ConcludeAsync(change, decision, cancellation).ConfigureAwait(false);
+            }
+
+            return configurations.Newest(log).Index == before.Index
+                ? await ProposeAsync(term, next, cancellation).ConfigureAwait(false)
+                : new MembershipAnswer.Refused(MembershipRefusal.ChangeInProgress, AnotherChange);
         }
         finally
         {
@@ -115,85 +182,26 @@ internal sealed partial class MembershipChanges(
         }
     }
 
-    /// <summary>This node leads from now on.</summary>
-    public void Elected() => Volatile.Write(ref _ledSince, time.GetTimestamp());
-
-    /// <summary>A leader of a moment ago has not heard of everybody yet: it looks again before it says no for that reason.</summary>
-    private async ValueTask<MembershipDecision> DecideAsync(MemberChange change, CancellationToken cancellation)
+    /// <summary>Carries out a decision that proposes nothing.</summary>
+    private async ValueTask<MembershipAnswer> ConcludeAsync(
+        MemberChange change, MembershipDecision decision, CancellationToken cancellation)
     {
-        var heard = NewSignal();
-        void OnMoved() => Volatile.Read(ref heard).TrySetResult();
-        peers.Moved += OnMoved;
-        try
+        switch (decision)
         {
-            while (true)
-            {
-                var decision = rules.Decide(View, change);
-                var left = young - time.GetElapsedTime(Volatile.Read(ref _ledSince));
-                if (decision is not MembershipDecision.Refuse
-                    { Reason: MembershipRefusal.WouldLoseQuorum or MembershipRefusal.LearnerBehind or MembershipRefusal.MembersTooOld }
-                    || left <= TimeSpan.Zero)
-                {
-                    return decision;
-                }
-
-                try
-                {
-                    await Volatile.Read(ref heard).Task.WaitAsync(left, time, cancellation).ConfigureAwait(false);
-                }
-                catch (Exception over) when (over is TimeoutException or OperationCanceledException)
-                {
-                    return rules.Decide(View, change);
-                }
-
-                Volatile.Write(ref heard, NewSignal());
-            }
-        }
-        finally
-        {
-            peers.Moved -= OnMoved;
+            case MembershipDecision.Nothing:
+                return new MembershipAnswer.Done(configurations.NewestUpTo(log, progress.Committed), Changed: false);
+            case MembershipDecision.Refuse no:
+                return new MembershipAnswer.Refused(no.Reason, no.Detail);
+            case MembershipDecision.HandOverFirst:
+                Log.HandsOver(logger, change.Id);
+                return await handOver(cancellation).ConfigureAwait(false) is LeadershipResult.Refused stays
+                    ? new MembershipAnswer.Refused(
+                        MembershipRefusal.NobodyToLead, $"{change.Id} leads, and can't hand over: {stays.Why}")
+                    : new MembershipAnswer.NotLeader();
+            default:
+                throw new StateMachine.InvariantException($"no way to carry out {decision}");
         }
     }
-
-    /// <summary>Holds a change of the members back until the copies are ready for it; null when they are.</summary>
-    private async ValueTask<MembershipAnswer?> AwaitCopiesAsync(
-        long term, MemberChange change, ClusterConfiguration next, CancellationToken cancellation)
-    {
-        var changesVoters = next.Members.Count(member => member.IsVoter) != View.Current.Members.Count(
-            member => member.IsVoter);
-        var isAlive = rules.IsAlive(View, change.Id);
-        var removes = next.Members.Length < View.Current.Members.Length;
-        if (Copies is not { } copies || !(changesVoters || removes))
-        {
-            return null;
-        }
-
-        if (removes
-            && await copies.PrepareLeavingAsync(change.Id, isAlive, cancellation).ConfigureAwait(false) is { } wait)
-        {
-            return new MembershipAnswer.Refused(
-                wait.IsFinal ? MembershipRefusal.WouldLoseQuorum : MembershipRefusal.ChangeInProgress, wait.Why);
-        }
-
-        string? why = null;
-        if (changesVoters)
-        {
-            why = await copies.PrepareVoteChangeAsync(change.Id, isAlive, cancellation).ConfigureAwait(false);
-        }
-        else if (isAlive)
-        {
-            why = await copies.PrepareRemovalAsync(change.Id, cancellation).ConfigureAwait(false);
-        }
-
-        if (why is not null)
-        {
-            return new MembershipAnswer.Refused(MembershipRefusal.ChangeInProgress, why);
-        }
-
-        return raft.LeadsWithCommit && raft.Term == term ? null : new MembershipAnswer.NotLeader();
-    }
-
-    private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     private async Task<MembershipAnswer> ProposeAsync(long term, ClusterConfiguration next, CancellationToken cancellation)
     {

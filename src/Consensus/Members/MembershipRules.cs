@@ -8,6 +8,9 @@ internal readonly record struct MemberHealth(TimeSpan? LastContact, long Lag, lo
 {
     /// <summary>Whether it began with an empty folder or lost its log, and would give no vote yet.</summary>
     public bool IsRecovering { get; init; }
+
+    /// <summary>Whether the last request to it failed, as it does at once when its process has ended.</summary>
+    public bool HasFailed { get; init; }
 }
 
 /// <summary>What a leader knows when it is asked to change the membership.</summary>
@@ -23,6 +26,9 @@ internal sealed record MembershipView(
 
     /// <summary>The newest entries that a member can apply, as it said; 0 while it has said nothing.</summary>
     public Func<string, int> StateVersionOf { get; init; } = static _ => 0;
+
+    /// <summary>How long this node has led.</summary>
+    public TimeSpan LedFor { get; init; } = TimeSpan.MaxValue;
 
     /// <summary>Draws the <see cref="ClusterConfiguration.Origin"/> of a new cluster.</summary>
     public Func<ulong> DrawOrigin { get; init; } = static () => 0;
@@ -60,6 +66,9 @@ internal abstract record MembershipDecision
 /// <param name="reach">How many entries a member may lack and still count as caught up.</param>
 internal sealed class MembershipRules(TimeSpan silence, long reach)
 {
+    /// <summary>Longer than a restart usually takes, and shorter than a request may wait by default.</summary>
+    private static readonly TimeSpan _deadAfter = TimeSpan.FromSeconds(4);
+
     /// <summary>Decides.</summary>
     public MembershipDecision Decide(MembershipView view, MemberChange change) => DecideOf(view, change) switch
     {
@@ -93,12 +102,27 @@ internal sealed class MembershipRules(TimeSpan silence, long reach)
             };
     }
 
-    /// <summary>Whether a member was heard of a moment ago, has rows and lacks little; the leader itself always is well.</summary>
-    public bool IsWell(MembershipView view, string id) =>
-        id == view.Leader || (view.HealthOf(id) is { LastContact: { } contact } health && contact <= silence && health.Match > 0 && health.Lag <= reach);
+    /// <summary>
+    /// Whether a member counts for commits and for elections: it responds, lacks little, and would vote. One that is
+    /// being rebuilt needs a majority of the others again after each restart. The leader itself always is well.
+    /// </summary>
+    public bool IsWell(MembershipView view, string id) => id == view.Leader
+        || (Responds(view, id) && view.HealthOf(id) is { IsRecovering: false, Match: > 0 } health && health.Lag <= reach);
 
-    /// <summary>Whether a member was heard of a moment ago.</summary>
-    public bool IsAlive(MembershipView view, string id) => id == view.Leader || view.HealthOf(id).LastContact <= silence;
+    /// <summary>Whether a member responded a moment ago, and no request to it has failed since.</summary>
+    public bool Responds(MembershipView view, string id) =>
+        id == view.Leader || (view.HealthOf(id) is { HasFailed: false } health && health.LastContact <= silence);
+
+    /// <summary>
+    /// How much longer a member must stay silent to count as dead. Only the time counts for which this node has led:
+    /// a new leader has not heard its learners yet.
+    /// </summary>
+    public TimeSpan UntilDead(MembershipView view, string id)
+    {
+        var silent = id == view.Leader ? TimeSpan.Zero : view.HealthOf(id).LastContact ?? TimeSpan.MaxValue;
+        var limit = silence > _deadAfter ? silence : _deadAfter;
+        return limit - (silent < view.LedFor ? silent : view.LedFor);
+    }
 
     private static MembershipDecision.Refuse Refuse(MembershipRefusal reason, string detail) => new(reason, detail);
 
@@ -178,7 +202,7 @@ internal sealed class MembershipRules(TimeSpan silence, long reach)
         var next = view.Current.With(altered);
         return altered.IsVoter == old.IsVoter ? new MembershipDecision.Propose(next)
             : !altered.IsVoter ? DecideVoters(view, old, next)
-            : IsWell(view, old.Id) && !view.HealthOf(old.Id).IsRecovering ? DecideVoters(view, leaving: null, next)
+            : IsWell(view, old.Id) ? DecideVoters(view, leaving: null, next)
             : Refuse(
                 MembershipRefusal.LearnerBehind,
                 $"{old.Id} can't have a vote yet: {Describe(view, old.Id)}, and at most {reach} entries may be lacking");
@@ -210,7 +234,8 @@ internal sealed class MembershipRules(TimeSpan silence, long reach)
     {
         { LastContact: null } => "never heard of",
         { Match: 0 } => "it has nothing of the log yet",
-        { IsRecovering: true, Lag: var lag } => $"it is still catching up, {lag} entries behind",
+        { IsRecovering: true, Lag: var lag } => $"it is still catching up and gives no vote, {lag} entries behind",
+        { HasFailed: true, LastContact: { } contact } => $"it does not answer, heard of {contact.TotalMilliseconds:0} ms ago",
         { LastContact: { } contact, Lag: var lag } => $"heard of {contact.TotalMilliseconds:0} ms ago, {lag} entries behind",
     };
 }

@@ -10,6 +10,12 @@ internal sealed partial class PeerMember
     private int _appending;
     private long _roundTrip = -1;
 
+    /// <summary>What it must still have after a restart.</summary>
+    public Watermark Watermark { get; } = new();
+
+    /// <summary>Whether its own connections to this leader fail, as it said last.</summary>
+    public bool CannotCall { get; private set; }
+
     /// <summary>How long its last heartbeat took; null when one is under way, or the member gave no answer.</summary>
     public TimeSpan? IdleRoundTrip =>
         Volatile.Read(ref _appending) == 0 && _status == ClusterMemberStatus.Available
@@ -50,6 +56,7 @@ internal sealed partial class PeerMember
         }
 
         Recovery = reply.Recovery;
+        CannotCall = reply.CannotCall;
         if (reply.Term > request.Term)
         {
             // The library overlooks an answer that comes after the majority's, and this member would stay out for good.

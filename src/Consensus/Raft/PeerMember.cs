@@ -288,6 +288,7 @@ internal sealed partial class PeerMember(
             }
 
             RaiseMatch(term, previousIndex, reply);
+            Watermark.Raise(term, Math.Min(previousIndex, committed));
             if (previousIndex >= range.Last)
             {
                 ThrowIfUncounted(reply, isRound, next: previousIndex + 1);

@@ -35,7 +35,7 @@ internal enum FrameKind : byte
 /// The frames between nodes, all numbers little-endian: <c>length:u32 (of what follows), kind:u8, body</c>. A
 /// connection carries one kind of request, each answered before the next; docs/formats/peer.md lists the bodies.
 /// </summary>
-internal static class Frame
+internal static partial class Frame
 {
     /// <summary>Since this one a hello says which protocols its sender speaks. What a newer hello adds comes behind, and is passed over.</summary>
     private const ushort FirstWithRange = 4;
@@ -64,94 +64,6 @@ internal static class Frame
     private const int ChunkHeadLength = 8 + 8 + 16 + 8 + 8;
     private const int AppendHeadLength = (6 * 8) + 16;
 
-    private const uint Magic = 0x31504352; // "RCP1"
-
-    /// <summary>Who calls, and whom it means.</summary>
-    /// <param name="Protocols">The protocols that the caller speaks.</param>
-    /// <param name="ClusterId">The caller's cluster.</param>
-    /// <param name="Channel">What the connection is for.</param>
-    /// <param name="Clock">The caller's wall clock, in milliseconds since 1970.</param>
-    /// <param name="From">The caller's id.</param>
-    /// <param name="To">The id of the node it means to reach.</param>
-    /// <param name="Configuration">The index of the newest configuration that the caller knows.</param>
-    /// <param name="StateVersion">The newest entries that the caller can apply.</param>
-    /// <param name="Lineage">What the caller knows of its history.</param>
-    public readonly record struct HelloBody(
-        ProtocolRange Protocols,
-        ulong ClusterId,
-        PeerChannel Channel,
-        long Clock,
-        string From,
-        string To,
-        long Configuration,
-        int StateVersion,
-        Lineage Lineage = default);
-
-    /// <summary>What the answering node says of itself.</summary>
-    /// <param name="Clock">Its wall clock, in milliseconds since 1970.</param>
-    /// <param name="Protocol">The protocol of this connection.</param>
-    /// <param name="StateVersion">The newest entries that it can apply.</param>
-    /// <param name="Lineage">What it knows of its history.</param>
-    /// <param name="Time">The time that counts there, if two wall clocks have agreed with it; else 0.</param>
-    public readonly record struct WelcomeBody(
-        long Clock, ushort Protocol, int StateVersion, Lineage Lineage = default, long Time = 0);
-
-    public static byte[] Hello(in HelloBody hello)
-    {
-        var from = Encoding.UTF8.GetBytes(hello.From);
-        var to = Encoding.UTF8.GetBytes(hello.To);
-        var length = 4 + 2 + 8 + 1 + 8 + 1 + from.Length + 1 + to.Length + 8 + 2 + 2 + 24;
-        var frame = Head(FrameKind.Hello, length, out var body);
-        BinaryPrimitives.WriteUInt32LittleEndian(body, Magic);
-        BinaryPrimitives.WriteUInt16LittleEndian(body[4..], hello.Protocols.Highest);
-        BinaryPrimitives.WriteUInt64LittleEndian(body[6..], hello.ClusterId);
-        body[14] = (byte)hello.Channel;
-        BinaryPrimitives.WriteInt64LittleEndian(body[15..], hello.Clock);
-        body[23] = (byte)from.Length;
-        from.CopyTo(body[24..]);
-        body[24 + from.Length] = (byte)to.Length;
-        to.CopyTo(body[(25 + from.Length)..]);
-        var rest = body[(25 + from.Length + to.Length)..];
-        BinaryPrimitives.WriteInt64LittleEndian(rest, hello.Configuration);
-        BinaryPrimitives.WriteUInt16LittleEndian(rest[8..], hello.Protocols.Lowest);
-        BinaryPrimitives.WriteUInt16LittleEndian(rest[10..], checked((ushort)hello.StateVersion));
-        BinaryPrimitives.WriteInt64LittleEndian(rest[12..], hello.Lineage.Began);
-        BinaryPrimitives.WriteInt64LittleEndian(rest[20..], hello.Lineage.Reached);
-        BinaryPrimitives.WriteInt64LittleEndian(rest[28..], hello.Lineage.Unwritten);
-        return frame;
-    }
-
-    public static HelloBody ReadHello(ReadOnlySpan<byte> body)
-    {
-        var reader = new FrameReader(body);
-        if (reader.UInt32() != Magic)
-        {
-            throw new InvalidDataException("the caller is not a node of this product");
-        }
-
-        var highest = reader.UInt16();
-        var hello = new HelloBody(
-            new ProtocolRange(highest, highest),
-            reader.UInt64(),
-            (PeerChannel)reader.Byte(),
-            reader.Int64(),
-            reader.Text(),
-            reader.Text(),
-            Configuration: 0,
-            StateVersion: 0);
-
-        // An older protocol's hello ends about here, and is refused by its number.
-        return highest < FirstWithRange
-            ? hello
-            : hello with
-            {
-                Configuration = reader.Int64(),
-                Protocols = new ProtocolRange(reader.UInt16(), highest),
-                StateVersion = reader.UInt16(),
-                Lineage = ReadLineage(ref reader),
-            };
-    }
-
     /// <summary>The caller is a member no more.</summary>
     /// <param name="index">The index of the committed configuration that says so.</param>
     /// <param name="message">The same for people.</param>
@@ -169,21 +81,6 @@ internal static class Frame
     {
         var reader = new FrameReader(body);
         return (reader.Int64(), Encoding.UTF8.GetString(reader.Bytes(reader.Remaining)));
-    }
-
-    public static byte[] Welcome(in WelcomeBody welcome) => Numbers(
-        FrameKind.Welcome,
-        [
-            welcome.Clock, welcome.Protocol, welcome.StateVersion,
-            welcome.Lineage.Began, welcome.Lineage.Reached, welcome.Lineage.Unwritten, welcome.Time,
-        ]);
-
-    public static WelcomeBody ReadWelcome(ReadOnlySpan<byte> body)
-    {
-        var reader = new FrameReader(body);
-        return new WelcomeBody(
-            reader.Int64(), checked((ushort)reader.Int64()), checked((int)reader.Int64()), ReadLineage(ref reader),
-            reader.Remaining > 0 ? reader.Int64() : 0);
     }
 
     public static byte[] Text(FrameKind kind, string message)
@@ -211,10 +108,16 @@ internal static class Frame
     public static byte[] AppendReply(in AppendReply reply)
     {
         ReadOnlySpan<long> numbers =
-            [reply.Term, reply.LastIndex, reply.Answer, reply.Free, reply.IsLow
-                ? 1
-                : 0, reply.Clock, (long)reply.Recovery];
-        return Numbers(FrameKind.AppendReply, reply.Recovery == RecoveryStage.Done ? numbers[..^1] : numbers);
+        [
+            reply.Term, reply.LastIndex, reply.Answer, reply.Free, reply.IsLow ? 1 : 0, reply.Clock,
+            (long)reply.Recovery, reply.CannotCall ? 1 : 0,
+        ];
+        return Numbers(FrameKind.AppendReply, reply switch
+        {
+            { CannotCall: true } => numbers,
+            { Recovery: not RecoveryStage.Done } => numbers[..^1],
+            _ => numbers[..^2],
+        });
     }
 
     /// <summary>Reads one; older nodes of this protocol end it before the room on their disk, or before their clock, and read no further.</summary>
@@ -228,6 +131,7 @@ internal static class Frame
             IsLow = reader.Int64() != 0,
             Clock = reader.Remaining > 0 ? reader.Int64() : 0,
             Recovery = reader.Remaining > 0 ? (RecoveryStage)reader.Int64() : RecoveryStage.Done,
+            CannotCall = reader.Remaining > 0 && reader.Int64() != 0,
         };
     }
 
@@ -371,10 +275,6 @@ internal static class Frame
             reader.Int64(), (SnapshotAnswer)reader.Int64(), (int)reader.Int64(), reader.Int64(),
             Encoding.UTF8.GetString(reader.Bytes(reader.Remaining)));
     }
-
-    /// <summary>Protocol 7 and those before state none.</summary>
-    private static Lineage ReadLineage(ref FrameReader reader) =>
-        reader.Remaining >= 24 ? new Lineage(reader.Int64(), reader.Int64(), reader.Int64()) : default;
 
     private static byte[] Head(FrameKind kind, int bodyLength, out Span<byte> body)
     {

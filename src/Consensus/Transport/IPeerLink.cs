@@ -140,6 +140,9 @@ internal readonly record struct AppendReply(
 {
     /// <summary>How far it has recovered from a lost disk.</summary>
     public RecoveryStage Recovery { get; init; }
+
+    /// <summary>Whether its own connections to this leader fail.</summary>
+    public bool CannotCall { get; init; }
 }
 
 /// <summary>How far a node has come that began with an empty folder, or lost its log.</summary>

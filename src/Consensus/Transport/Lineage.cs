@@ -12,6 +12,9 @@ namespace RaftCluster.Node.Consensus.Transport;
 /// </param>
 internal readonly record struct Lineage(long Began, long Reached, long Unwritten = 0)
 {
+    /// <summary>The <see cref="IClusterStatus.HistoryId"/> once it is final on the node; 0 before.</summary>
+    public ulong HistoryId { get; init; }
+
     /// <summary>Whether the node knows of a committed write.</summary>
     public bool HasWrites => Earliest > 0;
 
@@ -20,7 +23,12 @@ internal readonly record struct Lineage(long Began, long Reached, long Unwritten
 
     /// <summary>Whether the two can't be of one history.</summary>
     public bool Contradicts(Lineage other) =>
-        Precedes(other) || other.Precedes(this) || LacksFirstWriteOf(other) || other.LacksFirstWriteOf(this);
+        (HistoryId != 0 && other.HistoryId != 0 && HistoryId != other.HistoryId)
+        || Precedes(other) || other.Precedes(this) || LacksFirstWriteOf(other) || other.LacksFirstWriteOf(this);
+
+    /// <summary>Whether the two are certainly of one history.</summary>
+    public bool IsSharedWith(Lineage other) =>
+        !Contradicts(other) && ((HasWrites && other.HasWrites) || (HistoryId != 0 && HistoryId == other.HistoryId));
 
     private bool Precedes(Lineage other) => HasWrites && Earliest < other.Began;
 

@@ -221,7 +221,8 @@ internal sealed partial class PeerConnection(
                 to.Id,
                 identity.Configuration(),
                 identity.StateVersion,
-                identity.Lineage());
+                identity.Lineage(),
+                identity.Testify(to.Id));
             var sentAt = clocks.Asked;
             await connecting.SendAsync(Frame.Hello(hello), token).ConfigureAwait(false);
             var (kind, body) = await ReceiveAsync(connecting, token).ConfigureAwait(false);
@@ -249,6 +250,7 @@ internal sealed partial class PeerConnection(
             connecting.Lineage = welcome.Lineage;
             host.Found(connecting.Remote);
             clocks.Observe(to.Id, welcome.Clock, sentAt, welcome.Time);
+            identity.Testified?.Invoke(to.Id, welcome.Lineage, welcome.Testimony);
             welcomed(welcome);
             return connecting;
         }

@@ -17,6 +17,12 @@ internal readonly record struct PeerIdentity(
     /// <summary>Whether its log lacks the first write of a node with that history.</summary>
     public Func<Lineage, bool> LacksWritesOf { get; init; } = static _ => false;
 
+    /// <summary>What it knows of the log of the node with a name.</summary>
+    public Func<string, Testimony> Testify { get; init; } = static _ => default;
+
+    /// <summary>Told what another node knows of this one's log: its name, its history, and its testimony.</summary>
+    public Action<string, Lineage, Testimony>? Testified { get; init; }
+
     /// <summary>Told the history of a node whose snapshot is about to be installed.</summary>
     public Action<Lineage>? Inherit { get; init; }
 }

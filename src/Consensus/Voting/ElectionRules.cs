@@ -35,6 +35,9 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     /// <summary>Whether the node leaves leading to the others, for maintenance.</summary>
     public bool IsDrained { get; set; }
 
+    /// <summary>Whether a new cluster begins only when every voter says that it has no entries.</summary>
+    public bool NeedsAllToBegin { get; init; }
+
     /// <summary>Whether an operator wants the node to stand now.</summary>
     public bool IsCalled { get; set; }
 
@@ -80,6 +83,11 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         // A node with an empty folder may have forgotten what it acknowledged. It helps only to begin a cluster.
         _knowsOfEntries |= request.LastIndex > 0;
         if (view.Disk == DiskState.Rebuilding || (view.Disk == DiskState.New && KnowsOfEntries(view)))
+        {
+            return Verdict.Refuse;
+        }
+
+        if (view.Floor?.Admits(request) == false)
         {
             return Verdict.Refuse;
         }
@@ -304,7 +312,8 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     private Poll NewPoll(PollKind kind, VoteRequest request, in NodeView view, TimeSpan now)
     {
         string[] others = [.. view.Voters.Where(voter => voter != self)];
-        return new Poll(kind, request, self, others, (view.Voters.Length / 2) + 1)
+        var needsAll = NeedsAllToBegin && view.Disk == DiskState.New && kind is PollKind.RollCall or PollKind.PreVote;
+        return new Poll(kind, request, self, others, needsAll ? view.Voters.Length : (view.Voters.Length / 2) + 1)
         {
             HeardAt = view.HeardAt,
             IsFounding = view.Disk == DiskState.New,
@@ -326,6 +335,13 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     {
         // As the last resort a drained node stands: perhaps only it has the newest entries.
         if (Lack(view) is not null || (IsDrained && now - SilentSince(view) < timeout * TimeoutsOfLastResort))
+        {
+            return false;
+        }
+
+        // When an operator calls it, it asks anyway, so that the voters' answers say why it is not elected.
+        var own = new VoteRequest(VoteKind.Vote, view.Term + 1, view.LastIndex, view.LastTerm);
+        if (!IsCalled && view.Floor?.Admits(own) == false)
         {
             return false;
         }

@@ -1,3 +1,5 @@
+using RaftCluster.Node.Consensus.Transport;
+
 namespace RaftCluster.Node.Consensus.Voting;
 
 /// <summary>Whether a node has all that it ever acknowledged.</summary>
@@ -11,6 +13,19 @@ internal enum DiskState
 
     /// <summary>It lost its log or its rows, and has not caught up.</summary>
     Rebuilding,
+}
+
+/// <summary>What other nodes have told a node about the history. Its own disk may know less, if that was set back.</summary>
+/// <param name="Committed">A committed entry, which every leader must have.</param>
+/// <param name="ForgottenTerm">Up to which term the node may have given votes that it has forgotten.</param>
+internal sealed record VoteFloor(LogMark Committed, long ForgottenTerm)
+{
+    /// <summary>Nothing was told.</summary>
+    public static VoteFloor None { get; } = new(default, 0);
+
+    /// <summary>Whether a candidate may have the node's vote, as far as this goes.</summary>
+    public bool Admits(in VoteRequest request) => !new LogMark(request.LastTerm, request.LastIndex).IsBefore(Committed)
+        && (request.Kind == VoteKind.Before || ForgottenTerm == 0 || request.Term > ForgottenTerm);
 }
 
 /// <summary>What <see cref="ElectionRules"/> see of their node at one moment.</summary>
@@ -33,6 +48,9 @@ internal readonly record struct NodeView
 
     /// <summary>Whether it has all that it ever acknowledged.</summary>
     public DiskState Disk { get; init; }
+
+    /// <summary>What other nodes have told it; null for nothing.</summary>
+    public VoteFloor? Floor { get; init; }
 
     /// <summary>The names of the voters, in the order of the members.</summary>
     public required string[] Voters { get; init; }

@@ -155,6 +155,9 @@ internal sealed class LeaderlessNode : ICopyDuties, IAsyncDisposable
         _leaving.PrepareAsync(node, isAlive, cancellation);
 
     /// <inheritdoc/>
+    public bool IsLeaving(string node) => _leaving.IsLeaving(node);
+
+    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         _store.DefinitionsChanged = null;

@@ -7,7 +7,7 @@ internal sealed class VoterGate(CopyParts parts, CopyServer server)
 {
     private const string Look = "the nodes work on it, so ask again; 'raftctl table copies TABLE' shows the copies";
 
-    /// <summary>How long one request waits for the copies. No other change of the members can be made meanwhile.</summary>
+    /// <summary>How long one request waits for the copies.</summary>
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
 
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
@@ -29,7 +29,9 @@ internal sealed class VoterGate(CopyParts parts, CopyServer server)
 
         // Majorities overlap across one change only. So a majority must have all that was acknowledged before the last one.
         var settled = 0;
-        await foreach (var answer in Task.WhenEach(staying.Select(other => AwaitAsync(other, CopyRequest.About(CopyQuestion.Settled, newest), limit.Token))))
+        var question = CopyRequest.About(CopyQuestion.Settled, newest);
+        var answers = staying.Select(other => AwaitAsync(other, question, limit.Token)).ToList();
+        await foreach (var answer in Task.WhenEach(answers))
         {
             if (await answer.ConfigureAwait(false) && ++settled > staying.Length / 2)
             {
@@ -39,8 +41,14 @@ internal sealed class VoterGate(CopyParts parts, CopyServer server)
 
         var isReady = await ready.ConfigureAwait(false);
         await limit.CancelAsync().ConfigureAwait(false);
-        return settled <= staying.Length / 2 ? $"too few copies of the tables without a leader are complete and compared since the members changed last: {Look}"
-            : isReady ? null
+        if (settled <= staying.Length / 2)
+        {
+            var areSettled = await Task.WhenAll(answers).ConfigureAwait(false);
+            return "too few copies of the tables without a leader are complete and compared since the members changed "
+                + $"last, so this waits for {string.Join(", ", staying.Where((_, at) => !areSettled[at]))}: {Look}";
+        }
+
+        return isReady ? null
             : all.Nodes.Contains(node) ? $"{node} has yet to deliver its rows of the tables without a leader: {Look}"
             : $"{node} has yet to be filled with the rows of the tables without a leader: {Look}";
     }

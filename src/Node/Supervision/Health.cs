@@ -62,7 +62,7 @@ internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func
         return
         [
             new("running", IsStopping ? "the node stops" : null),
-            new("leader", status.Leader is null ? "no leader is known" : null),
+            new("leader", status.Leader is null ? "no leader is known" : status.LeaderUnreachable),
             new("rebuilt", status.RebuildReason is { } lost ? $"this node is being rebuilt from the others: {lost}"
                 : status.IsNew ? "this node is new, and has yet to catch up with the others"
                 : null),

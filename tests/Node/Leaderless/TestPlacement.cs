@@ -22,6 +22,8 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
 
     public bool Leads { get; set; } = true;
 
+    public int StateVersion => EntryCodec.Format;
+
     /// <summary>Nodes that apply nothing any more.</summary>
     public IReadOnlyList<TestHolder> Lagging { get; set; } = [];
 
@@ -49,7 +51,7 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
         await Eventually.HoldsAsync("all members answer", TimeSpan.Zero, async () =>
         {
             await placement.MeetMembersAsync(TimeSpan.MaxValue, Cancellation);
-            layout = placement.FirstLayout(n, PartitionCount);
+            layout = placement.FirstLayout(n, PartitionCount, "carts");
             return layout?.Partitions.SelectMany(one => one.Holders).Distinct().Count(disk => disk.Id != 0) == members;
         });
         cluster.Apply(
@@ -62,6 +64,14 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
         new(new Proposal.Done(Apply(transaction.ToArray()), 0, 1));
 
     public void SetCopies(int n) => Apply(EntryCodec.EncodeTransaction(Transaction.Of(Definition(n))));
+
+    /// <summary>Removes a member's zone and weight from the settings.</summary>
+    public void Forget(string node)
+    {
+        var settings = this[1].Node.Placement.Settings.With(node, new MemberPlace());
+        var put = new Operation.Put(SystemTables.Placement, "$members"u8.ToArray(), settings.Encode(), SystemTables.ContentType);
+        Apply(EntryCodec.EncodeTransactionOf(EntryFormats.OfPlacement, Transaction.Of(put)));
+    }
 
     /// <summary>Commits a configuration in which the first member is the only voter.</summary>
     public void SetMembers(params int[] members)

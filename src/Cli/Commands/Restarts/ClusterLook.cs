@@ -22,6 +22,7 @@ internal sealed record MemberLook(ListedMember Listed, ClusterStatus? Status)
         { Rebuilding: { } lost } => $"{Id} is being rebuilt: {lost}",
         { IncompleteCopies: > 0 } => $"the others have yet to fill {Id}'s copy of the tables without a leader",
         { Leader: null } => $"{Id} knows no leader",
+        { LeaderUnreachable: { } why } => $"{Id} is not ready: {why}",
         _ when Listed.Lag is not <= Reach => $"{Id} is {Listed.Lag?.ToString(System.Globalization.CultureInfo.InvariantCulture) ?? "?"} entries behind",
         _ => null,
     };

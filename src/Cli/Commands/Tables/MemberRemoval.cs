@@ -10,12 +10,26 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
 
     private volatile Share? _share;
 
+    /// <summary>Whether the member is given up if it does not respond.</summary>
+    internal bool IsDead { get; init; }
+
     /// <summary>Asks again for as long as the moves get on, unless the command states a timeout.</summary>
     internal async Task<MembershipInfo> RunAsync()
     {
         try
         {
             return await new ProgressLine(context.Terminal).WhileAsync(RemoveAsync(), Describe);
+        }
+        catch (RaftClusterException failed) when (failed is OutcomeUnknownException or ClusterUnavailableException
+            && _share is { WaitsFor: [_, ..] } blocked)
+        {
+            // The leader is there, and the time ran out in one more attempt that waited for these members.
+            throw new RaftClusterException(
+                $"the removal of {id} waits for {string.Join(", ", blocked.WaitsFor)}: "
+                + string.Join("; ", blocked.Warnings),
+                Outcome.NotApplied,
+                endpoint: null,
+                inner: failed);
         }
         catch (RaftClusterException failed) when (failed is OutcomeUnknownException or ClusterUnavailableException
             && _share is { } share && !context.Json)
@@ -36,6 +50,7 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
     private string Describe() => _share switch
     {
         null => $"removing {id}",
+        { WaitsFor: [_, ..] nodes } => $"removing {id}: it waits for {string.Join(", ", nodes)}",
         { Held: 0 } => $"removing {id}: it hands its last rows over",
         var share => string.Create(CultureInfo.InvariantCulture, $"removing {id}: it holds {share.Held} partitions"),
     };
@@ -44,7 +59,10 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
     {
         while (true)
         {
-            var (before, removing) = (_share, client.Members.RemoveAsync(id, context.Cancellation));
+            var before = _share;
+            var removing = IsDead
+                ? client.Members.RemoveDeadAsync(id, context.Cancellation)
+                : client.Members.RemoveAsync(id, context.Cancellation);
             while (await Task.WhenAny(removing, Task.Delay(_pause)) != removing)
             {
                 await Task.WhenAny(removing, LookAsync());
@@ -59,9 +77,7 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
             {
                 // The client repeats a refused removal, so its last attempt may end in any of these ways.
                 await LookAsync();
-
-                // Handing the last rows over takes as long as the moves did.
-                if (_share is not { } now || (now is { Moves: false, Held: > 0 } && now.Held >= before?.Held))
+                if (_share is not { } now || now.IsStuckSince(before))
                 {
                     throw;
                 }
@@ -79,7 +95,9 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
             var drained = Array.FindAll(placed, table => Find(table, id) is { Weight: 0 });
             _share = drained.Length == 0 ? null : new Share(
                 drained.Sum(table => Find(table, id)!.Partitions),
-                Array.Exists(drained, table => table.Moving > 0 && Find(table, id)!.Partitions > 0));
+                Array.Exists(drained, table => table.Moving > 0 && Find(table, id)!.Partitions > 0),
+                [.. drained.SelectMany(table => table.WaitsFor ?? []).Distinct()],
+                [.. drained.SelectMany(table => table.Warnings).Distinct()]);
         }
         catch (RaftClusterException)
         {
@@ -89,5 +107,17 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
     }
 
     /// <summary>How many partitions a member without a weight holds, and whether their tables have moves.</summary>
-    private sealed record Share(int Held, bool Moves);
+    private sealed record Share(int Held, bool Moves, string[] WaitsFor, string[] Warnings)
+    {
+        /// <summary>Handing the last rows over takes as long as the moves did, unless a member can't take them.</summary>
+        public bool IsStuckSince(Share? before)
+        {
+            if (before is null || Moves)
+            {
+                return false;
+            }
+
+            return Held > 0 ? Held >= before.Held : WaitsFor.Intersect(before.WaitsFor).Any();
+        }
+    }
 }

@@ -18,7 +18,10 @@ internal static class PlacementRequests
         var problem = RequestAccess.OfRole(request, Right.Read);
         var table = problem is null ? await RequestRouter.FindNewestAsync(request, name) : null;
         problem ??= Refuse(name, table);
-        await request.AnswerAsync(problem is null && request.Node.Leaderless!.Placement.Report(table!) is { } report
+        var report = problem is null
+            ? await request.Node.Leaderless!.Placement.ReportAsync(table!, request.Aborted)
+            : null;
+        await request.AnswerAsync(report is not null
             ? new Result.PlacementFound(report, showsLayout)
             : new Result.Refused(problem ?? TableChecks.Absent(name)));
     }

@@ -166,7 +166,7 @@ internal sealed class TablePut(string table, StatedDefinition stated, bool isFor
             return null;
         }
 
-        if (node!.Placement.FirstLayout(options.N!.Value, options.Partitions) is not { } first)
+        if (node!.Placement.FirstLayout(options.N!.Value, options.Partitions, table) is not { } first)
         {
             return new Problem(
                 ProblemCode.TooFewCopies,

@@ -55,9 +55,17 @@ internal static class ChangeMembers
     }
 
     /// <summary>Answers <c>DELETE /v1/members/{id}</c>.</summary>
-    public static ValueTask RemoveAsync(Call call) => (NameFault(call) ?? call.Query.RefuseRest()) is { } problem
-        ? call.RefuseAsync(problem)
-        : ClusterRequests.ChangeMembersAsync(call, new MemberChange.Remove(Routes.MemberOf(call)), body: default);
+    public static ValueTask RemoveAsync(Call call)
+    {
+        var unclear = call.Query.TakeSwitch("dead", out var isDead);
+        if ((NameFault(call) ?? unclear ?? call.Query.RefuseRest("dead")) is { } problem)
+        {
+            return call.RefuseAsync(problem);
+        }
+
+        var removal = new MemberChange.Remove(Routes.MemberOf(call)) { IsDead = isDead };
+        return ClusterRequests.ChangeMembersAsync(call, removal, body: default);
+    }
 
     /// <summary>Answers <c>POST /v1/cluster/upgrade</c>.</summary>
     public static ValueTask FinishUpgradeAsync(Call call) => call.Query.RefuseRest() is { } problem

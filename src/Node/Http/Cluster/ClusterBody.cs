@@ -14,6 +14,8 @@ internal sealed record ClusterBody(
     string Node,
     [Described(Words = typeof(Role))] string Role,
     [property: JsonIgnore(Condition = Never)] LeaderBody? Leader,
+    [Described("Why this node can't connect to the leader although it hears it; null when it can.")]
+    [property: JsonIgnore(Condition = Never)] string? LeaderUnreachable,
     long Term,
     [Described("The first entry in this node's log; earlier entries are in its rows alone.")] long FirstIndex,
     long LastIndex,

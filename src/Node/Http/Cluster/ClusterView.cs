@@ -40,7 +40,8 @@ internal static class ClusterView
         var applied = api.Store.Applied;
         var (status, load) = (api.Consensus.Status, api.Diagnosis.Load);
         var body = new ClusterBody(
-            IdOf(api), api.Options.Cluster, api.History.Epoch, status.Self.Id, HttpCodes.Text(status.Role), LeaderBody.Of(status.Leader), status.Term,
+            IdOf(api), api.Options.Cluster, api.History.Epoch, status.Self.Id, HttpCodes.Text(status.Role), LeaderBody.Of(status.Leader),
+            status.LeaderUnreachable, status.Term,
             status.FirstIndex, status.LastIndex, status.CommitIndex,
             applied.Index, applied.Revision, KeptHistory.OldestRevision(api), applied.StateHash.ToString(),
             Product.Version, Product.Started, Environment.ProcessId, status.StateVersion, status.OwnStateVersion,

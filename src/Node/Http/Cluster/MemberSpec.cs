@@ -73,7 +73,15 @@ internal static class MemberSpec
 
     public static EndpointSpec Remove() => new("removeMember", "Removes a member: it stops itself when it hears of it.")
     {
-        Parameters = [_id, .. RequestHeaders.OfLeader],
+        Parameters =
+        [
+            _id,
+            InQuery(
+                "dead",
+                Bool,
+                "If the member does not answer, it is removed without a hand-over. Rows that only it has are lost."),
+            .. RequestHeaders.OfLeader,
+        ],
         Responses = [new(200, "It is a member no more.", Body.Json(_members))],
         Problems = [NoSuchMember, ChangeInProgress, WouldLoseQuorum, NotSupported, CommitTimeout],
     };

@@ -92,6 +92,7 @@ internal static class TablePlacement
             [.. report.Members.Select(share => new ShareBody(
                 share.Member.Disk.Node, share.Member.Zone, share.Member.Weight, share.Partitions, share.Incoming))],
             [.. report.Warnings],
+            [.. report.WaitsFor],
             found.ShowsLayout ? [.. layouts] : null);
         return AnswerJson.EndAsync(call, body, AnswerJson.Default.PlacementBody);
     }
@@ -125,6 +126,8 @@ internal sealed record PlacementBody(
     [Described("Whether no moves begin.")] bool Paused,
     ShareBody[] Members,
     [Described("What an operator should know, each with its cause.")] string[] Warnings,
+    [Described("The members that hold up moves or a removal: they do not answer, or their disks are low.")]
+    string[] WaitsFor,
     [Described("Each partition, if layout=true asks for that.")] PartitionBody[]? Layout);
 
 internal sealed record ShareBody(

@@ -26,9 +26,15 @@ internal sealed record DiskReply(ulong Id, int Weight, bool IsLow, string Zone)
     ]);
 }
 
-/// <summary>Asks the members for their disks, on the leader, and remembers who answers. For any thread.</summary>
+/// <summary>A member that takes no rows now, and why.</summary>
+internal sealed record Obstacle(string Node, string Why);
+
+/// <summary>Asks the members for their disks, mostly on the leader, and remembers who answers. For any thread.</summary>
 internal sealed class DiskSurvey(CopyParts parts, CopyServer server)
 {
+    /// <summary>A member that takes longer to respond is reported as silent.</summary>
+    public static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(1);
+
     private static readonly TimeSpan _every = TimeSpan.FromMilliseconds(400);
 
     /// <summary>An answer says nothing after so long: this node may not have led in between.</summary>
@@ -36,6 +42,9 @@ internal sealed class DiskSurvey(CopyParts parts, CopyServer server)
 
     private readonly Lock _gate = new();
     private readonly Dictionary<string, Member> _members = new(StringComparer.Ordinal);
+
+    /// <summary>How many partitions each disk may fetch at a time.</summary>
+    public MoveAllowances Allowances { get; } = new(parts.Time);
 
     /// <summary>Asks those members that were not asked a moment ago.</summary>
     /// <param name="isUrgent">Whether to ask them too.</param>
@@ -90,11 +99,38 @@ internal sealed class DiskSurvey(CopyParts parts, CopyServer server)
         }
     }
 
+    /// <summary>The members that did not respond lately, or whose disks are low.</summary>
+    public List<Obstacle> Obstacles()
+    {
+        var found = new List<Obstacle>();
+        lock (_gate)
+        {
+            foreach (var (node, member) in _members.Where(one => Age(one.Value.AskedAt) < _stale))
+            {
+                if (member.HasFailed || (!member.Asking.IsCompleted && Age(member.AskedAt) >= ResponseTimeout))
+                {
+                    found.Add(new Obstacle(node, $"{node} does not answer: start it, or remove it"));
+                }
+                else if (member.Reply is { IsLow: true })
+                {
+                    found.Add(new Obstacle(node, $"the disk of {node} is low, so it takes no rows: give it more room"));
+                }
+            }
+        }
+
+        return [.. found.OrderBy(obstacle => obstacle.Node, StringComparer.Ordinal)];
+    }
+
     /// <summary>Some settings with the members as they are now. A member's own values count only at first.</summary>
     public PlacementSettings Update(PlacementSettings settings)
     {
         var all = parts.Gossip.Members;
-        settings = settings with { Members = settings.Members.RemoveRange(settings.Members.Keys.Except(all)) };
+        if (!AwaitsMembers(settings))
+        {
+            settings = settings with { Members = settings.Members.RemoveRange(settings.Members.Keys.Except(all)) };
+        }
+
+        var notesFull = parts.Layouts.Rows.StateVersion >= MemberPlace.FirstWithFull;
         foreach (var node in all)
         {
             if (Of(node) is { } told)
@@ -109,6 +145,7 @@ internal sealed class DiskSurvey(CopyParts parts, CopyServer server)
                         Disk = told.Id,
                         Zone = before.Zone ?? told.Zone,
                         Weight = before.Weight ?? told.Weight,
+                        IsFull = notesFull && Allowances.IsFull(new Disk(node, told.Id)),
                     });
             }
         }
@@ -120,8 +157,15 @@ internal sealed class DiskSurvey(CopyParts parts, CopyServer server)
     public List<Candidate> Candidates(PlacementSettings settings) =>
     [
         .. parts.Gossip.Members.Select(settings.CandidateOf)
-            .Select(member => member with { Takes = Of(member.Disk.Node) is { IsLow: false } && Answers(member.Disk) }),
+            .Select(member => member with { Takes = Takes(member.Disk) }),
     ];
+
+    private bool Takes(Disk disk) => Of(disk.Node) is { IsLow: false } && Answers(disk) && !Allowances.IsFull(disk);
+
+    /// <summary>After a recovery the former members join again, and must find their zones and weights.</summary>
+    private bool AwaitsMembers(PlacementSettings settings) => settings.ResumedIn < parts.Options.Epoch
+        && parts.Tables.Placed.Any(
+            table => parts.Layouts.Of(table.Created) is { } layout && settings.Holds(layout, parts.Options.Epoch));
 
     private TimeSpan Age(long timestamp) => parts.Time.GetElapsedTime(timestamp);
 
@@ -137,6 +181,7 @@ internal sealed class DiskSurvey(CopyParts parts, CopyServer server)
             lock (_gate)
             {
                 member.Reply = answers is null ? null : DiskReply.Of(answers[0]);
+                member.HasFailed = answers is null;
                 member.HeardAt = answers is null ? member.HeardAt : parts.Time.GetTimestamp();
             }
         }
@@ -155,5 +200,7 @@ internal sealed class DiskSurvey(CopyParts parts, CopyServer server)
         public long HeardAt { get; set; }
 
         public DiskReply? Reply { get; set; }
+
+        public bool HasFailed { get; set; }
     }
 }

@@ -6,9 +6,12 @@ namespace RaftCluster.Node.Leaderless;
 /// <summary>Holds a member's removal back, on the leader, until placed tables can lose no row by it.</summary>
 internal sealed class LeavingGate(CopyParts parts, CopyServer server, DiskSurvey disks, Action hurry)
 {
-    /// <summary>How long one request waits. No other change of the members can be made meanwhile.</summary>
+    /// <summary>How long one request waits.</summary>
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
+
+    /// <inheritdoc cref="ICopyDuties.IsLeaving"/>
+    public bool IsLeaving(string node) => parts.Tables.Placed.Count > 0 && parts.Layouts.Settings.Of(node).IsLeaving;
 
     /// <inheritdoc cref="ICopyDuties.PrepareLeavingAsync"/>
     public async ValueTask<RemovalWait?> PrepareAsync(string node, bool isAlive, CancellationToken cancellation)
@@ -32,22 +35,45 @@ internal sealed class LeavingGate(CopyParts parts, CopyServer server, DiskSurvey
                 $"no other member has a weight, so none can take the partitions of {node}", IsFinal: true);
         }
 
-        await parts.Layouts.Rows.ChangeAsync(
-            now => now.Of(node).Weight == 0 ? now : now.With(node, now.Of(node) with { Weight = 0, IsLeaving = true }),
-            cancellation).ConfigureAwait(false);
-        hurry();
-        var begun = parts.Time.GetTimestamp();
-        while (true)
+        var why = $"{node} does not answer";
+        try
         {
-            var why = await FindRowsAsync(node, cancellation).ConfigureAwait(false);
-            if (why is null || parts.Time.GetElapsedTime(begun) > _timeLimit)
+            // A member that has just died must not be marked as leaving: only an operator could give it up then.
+            if (await server.AskAsync(node, [CopyRequest.About(CopyQuestion.Disk, 0)], cancellation, PeerChannel.CopyReads)
+                .ConfigureAwait(false) is null)
             {
-                return why is null ? null : new RemovalWait(why, IsFinal: false);
+                return new RemovalWait(why, IsFinal: false);
             }
 
-            await Task.Delay(_pause, parts.Time, cancellation).ConfigureAwait(false);
+            why = $"{node} is about to hand its partitions over, so ask again";
+            await parts.Layouts.Rows.ChangeAsync(now => MarkLeaving(now, node), cancellation).ConfigureAwait(false);
+            hurry();
+            var begun = parts.Time.GetTimestamp();
+            while (parts.Time.GetElapsedTime(begun) <= _timeLimit)
+            {
+                if (await FindRowsAsync(node, cancellation).ConfigureAwait(false) is not { } found)
+                {
+                    return null;
+                }
+
+                why = found;
+                await Task.Delay(_pause, parts.Time, cancellation).ConfigureAwait(false);
+            }
         }
+        catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
+        {
+            // The caller's time is up, and the last reason is the best one.
+        }
+
+        return new RemovalWait(
+            string.Join("; ", [why, .. disks.Obstacles().Select(obstacle => obstacle.Why)]), IsFinal: false);
     }
+
+    /// <summary>Of two removals at the same time, the second must not take the last weight.</summary>
+    private PlacementSettings MarkLeaving(PlacementSettings settings, string node) =>
+        parts.Gossip.Members.Any(other => other != node && settings.CandidateOf(other).Weight > 0)
+            ? settings.With(node, settings.Of(node) with { Weight = 0, IsLeaving = true })
+            : settings;
 
     /// <summary>A dead member hands nothing over, so half of each partition's holders must stay.</summary>
     private RemovalWait? RefuseLoss(Table table, string node, List<Candidate> others)

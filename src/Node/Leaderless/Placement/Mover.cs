@@ -12,11 +12,6 @@ namespace RaftCluster.Node.Leaderless;
 /// </summary>
 internal sealed partial class Mover(CopyParts parts, CopyServer server, DiskSurvey disks, ILogger logger)
 {
-    /// <summary>
-    /// How many moves may wait for one disk. They begin and end together, since each commit costs a sync.
-    /// </summary>
-    private const int MostPerDisk = 32;
-
     /// <summary>So many tables advance together: they share a commit's sync, and the wait for a slow member.</summary>
     private const int TablesAtOnce = 16;
 
@@ -136,6 +131,12 @@ internal sealed partial class Mover(CopyParts parts, CopyServer server, DiskSurv
     {
         var moving = Enumerable.Range(0, layouts.Length).Where(at => layouts[at].IsMoving).ToList();
         var hopeless = moving.FindAll(at => IsHopeless(layouts[at], members));
+        var overflowing = hopeless.SelectMany(at => layouts[at].Next.Except(layouts[at].Holders)).Where(IsLow);
+        foreach (var (disk, moves) in overflowing.CountBy(disk => disk))
+        {
+            disks.Allowances.Overflowed(disk, moves);
+        }
+
         var fills = moving.Except(hopeless).SelectMany(at => layouts[at].Fillers.Select(disk => (Disk: disk, At: at)));
         var unfilled = await Task.WhenAll(fills.GroupBy(fill => fill.Disk, fill => fill.At)
             .Select(fill => FillAsync(table, fill.Key, [.. fill], layouts, members, stop))).ConfigureAwait(false);
@@ -165,19 +166,21 @@ internal sealed partial class Mover(CopyParts parts, CopyServer server, DiskSurv
             || answer.Disk != disk.Id || PartitionJobs.ResultOf(answer) is null)];
     }
 
+    private bool IsLow(Disk disk) => disks.Of(disk.Node)?.IsLow == true;
+
     private bool IsHopeless(Layout layout, List<Candidate> members)
     {
         var sources = Present(layout.Holders, members);
         return sources.Count < layout.Half
             || layout.Next.Any(disk => !members.Exists(member => member.Disk == disk && member.Weight > 0))
-            || layout.Next.Except(layout.Holders).Any(disk => disks.Of(disk.Node)?.IsLow == true)
+            || layout.Next.Except(layout.Holders).Any(IsLow)
             || sources.Concat(layout.Fillers).Any(disk => disks.SilenceOf(disk.Node) > _patience);
     }
 
     /// <summary>Begins moves toward the plan, those of partitions that lack a copy first.</summary>
     private int BeginMoves(Table table, TableLayout known, Layout[] layouts, List<Candidate> members, long step)
     {
-        var planner = new Planner(members, table.Definition.Leaderless!.N!.Value);
+        var planner = new Planner(members, table.Definition.Leaderless!.N!.Value, table.Name);
         var plan = planner.Plan(layouts.Select(layout => layout.IsMoving ? layout.Next : layout.Holders));
         var waiting = layouts.SelectMany(layout => layout.Fillers).CountBy(disk => disk).ToDictionary();
         var wanted = Enumerable.Range(0, layouts.Length)
@@ -190,7 +193,7 @@ internal sealed partial class Mover(CopyParts parts, CopyServer server, DiskSurv
             var move = new Layout(step, layouts[at].Holders, plan[at]);
             if (!IsHopeless(move, members)
                 && Present(move.Holders, members).Concat(move.Fillers).All(disks.Answers)
-                && move.Fillers.All(disk => waiting.GetValueOrDefault(disk) < MostPerDisk))
+                && move.Fillers.All(disk => waiting.GetValueOrDefault(disk) < AllowanceOf(disk, move)))
             {
                 move.Fillers.ToList().ForEach(disk => waiting[disk] = waiting.GetValueOrDefault(disk) + 1);
                 (layouts[at], begun) = (move, begun + 1);
@@ -209,6 +212,10 @@ internal sealed partial class Mover(CopyParts parts, CopyServer server, DiskSurv
 
         return begun;
     }
+
+    /// <summary>A disk that holds the partition already needs no room for it.</summary>
+    private int AllowanceOf(Disk disk, Layout move) =>
+        move.Holders.Contains(disk) ? MoveAllowances.Maximum : disks.Allowances.Of(disk);
 
     /// <summary>Those of some disks that members still have.</summary>
     public static List<Disk> Present(ImmutableArray<Disk> disks, List<Candidate> members) =>

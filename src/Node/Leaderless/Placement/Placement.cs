@@ -26,6 +26,31 @@ internal sealed class Placement(CopyParts parts, DiskSurvey disks, PlacedSurvey 
             table, layout, Settings.WithDisksOf(layout.Partitions), parts.Gossip.Members, parts.Options.Epoch)
         : null;
 
+    /// <summary>The same, with the members that hold up its moves or a removal. It asks them if anything waits.</summary>
+    public async Task<PlacementReport?> ReportAsync(Table table, CancellationToken stop)
+    {
+        var report = Report(table);
+        if (report is null || (report.IsSettled && !parts.Gossip.Members.Any(node => Settings.Of(node).IsLeaving)))
+        {
+            return report;
+        }
+
+        // The leader's last responses are new enough, and nobody waits again for a member that is known to be silent.
+        var refreshing = disks.RefreshAsync();
+        if (disks.Obstacles() is [])
+        {
+            await refreshing.WaitAsync(DiskSurvey.ResponseTimeout + _pause, parts.Time, stop)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        var obstacles = disks.Obstacles();
+        return report with
+        {
+            Warnings = [.. report.Warnings, .. obstacles.Select(obstacle => obstacle.Why)],
+            WaitsFor = [.. obstacles.Select(obstacle => obstacle.Node)],
+        };
+    }
+
     /// <summary>
     /// Counts the partitions of all tables: those that this node holds, that move, and that lack a holder.
     /// </summary>
@@ -99,13 +124,13 @@ internal sealed class Placement(CopyParts parts, DiskSurvey disks, PlacedSurvey 
     /// Places a new table on the members that answer. If those are too few, it names silent ones too.
     /// </summary>
     /// <returns>Null when some partition would have no majority of known disks.</returns>
-    public TableLayout? FirstLayout(int n, int partitions)
+    public TableLayout? FirstLayout(int n, int partitions, string table)
     {
         var members = disks.Candidates(disks.Update(Settings));
-        var plan = new Planner(members, n).Plan(Enumerable.Repeat(ImmutableArray<Disk>.Empty, partitions));
+        var plan = new Planner(members, n, table).Plan(Enumerable.Repeat(ImmutableArray<Disk>.Empty, partitions));
         if (Array.Exists(plan, holders => holders.Length < n))
         {
-            plan = new Planner(members.Select(member => member with { Takes = true }), n).Plan(plan);
+            plan = new Planner(members.Select(member => member with { Takes = true }), n, table).Plan(plan);
         }
 
         return Array.TrueForAll(plan, holders => holders.Count(disk => disk.Id != 0) > n / 2)
@@ -140,12 +165,23 @@ internal sealed class Placement(CopyParts parts, DiskSurvey disks, PlacedSurvey 
             }),
             stop);
 
-    /// <summary>Stops new moves from beginning, or lets them. Resuming also ends the wait after a recovery.</summary>
+    /// <summary>
+    /// Stops new moves from beginning, or lets them. Resuming also ends the wait after a recovery,
+    /// and tries full disks again.
+    /// </summary>
     /// <inheritdoc cref="PlacementRows.ChangeAsync"/>
-    public Task<Proposal?> PauseAsync(bool isPaused, CancellationToken stop) => parts.Layouts.Rows.ChangeAsync(
-        settings =>
-            settings with { IsPaused = isPaused, ResumedIn = isPaused ? settings.ResumedIn : parts.Options.Epoch },
-        stop);
+    public Task<Proposal?> PauseAsync(bool isPaused, CancellationToken stop)
+    {
+        if (!isPaused)
+        {
+            disks.Allowances.Reset();
+        }
+
+        return parts.Layouts.Rows.ChangeAsync(
+            settings =>
+                settings with { IsPaused = isPaused, ResumedIn = isPaused ? settings.ResumedIn : parts.Options.Epoch },
+            stop);
+    }
 
     /// <summary>
     /// Makes the holders that answer the only ones of each partition that has lost its majority. A partition without

@@ -26,6 +26,9 @@ internal sealed record PlacementReport(
     /// <summary>How many partitions have a holder whose disk no member has.</summary>
     public int Degraded { get; init; }
 
+    /// <summary>The members that hold up moves or a removal.</summary>
+    public IReadOnlyList<string> WaitsFor { get; init; } = [];
+
     /// <summary>Whether nothing moves, and nothing is left to move.</summary>
     public bool IsSettled => Moving + Waiting == 0;
 
@@ -42,8 +45,10 @@ internal sealed record PlacementReport(
     public static PlacementReport Of(
         Table table, TableLayout layout, PlacementSettings settings, ImmutableArray<string> nodes, int epoch)
     {
-        var (members, n) = (nodes.Select(settings.CandidateOf).ToList(), table.Definition.Leaderless!.N!.Value);
-        var (planner, all) = (new Planner(members, n), layout.Partitions);
+        var n = table.Definition.Leaderless!.N!.Value;
+        var members = nodes.Select(node => settings.CandidateOf(node) with { Takes = !settings.Of(node).IsFull })
+            .ToList();
+        var (planner, all) = (new Planner(members, n, table.Name), layout.Partitions);
         var plan = planner.Plan(all.Select(one => one.IsMoving ? one.Next : one.Holders));
         var waiting = all.Where((one, at) => !one.IsMoving
             && (!plan[at].ToHashSet().SetEquals(one.Holders) || one.Holders.Any(disk => disk.Id == 0))).Count();
@@ -81,6 +86,9 @@ internal sealed record PlacementReport(
             warnings.Add($"{unmet} has not answered the leader yet, so its share waits");
         }
 
+        warnings.AddRange(nodes.Where(node => settings.Of(node).IsFull).Select(
+            node => $"the disk of {node} is too small for its share, so it gets no more partitions: lower its weight, "
+                + "or give it more room and run 'raftctl placement resume'"));
         warnings.AddRange(WarnOfZones(planner, plan, members));
         return new PlacementReport(table, layout, [.. shares], waiting, settings.IsPaused || isHeld, warnings)
         {

@@ -11,6 +11,9 @@ internal interface IPlacementLog
     /// <summary>Whether this node leads.</summary>
     bool Leads { get; }
 
+    /// <summary>The cluster's state version.</summary>
+    int StateVersion { get; }
+
     /// <summary>Proposes a transaction on this node.</summary>
     ValueTask<Proposal> ProposeAsync(ReadOnlyMemory<byte> transaction, CancellationToken cancellation);
 }
@@ -20,6 +23,9 @@ internal sealed class PlacementLog(IConsensus consensus) : IPlacementLog
 {
     /// <inheritdoc/>
     public bool Leads => consensus.Leadership.Role == Role.Leader;
+
+    /// <inheritdoc/>
+    public int StateVersion => consensus.StateVersion;
 
     /// <inheritdoc/>
     public ValueTask<Proposal> ProposeAsync(ReadOnlyMemory<byte> transaction, CancellationToken cancellation) =>
@@ -37,6 +43,9 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
 
     /// <summary>Whether this node leads.</summary>
     public bool Leads => log?.Leads == true;
+
+    /// <summary>The cluster's state version.</summary>
+    public int StateVersion => log?.StateVersion ?? 0;
 
     /// <summary>Rises when any of these rows is written.</summary>
     public long Version => store.DefinitionsVersion;

@@ -18,6 +18,12 @@ internal sealed record MemberPlace(ulong Disk = 0, string? Zone = null, int? Wei
 
     /// <summary>The greatest weight.</summary>
     public const int MostWeight = 10_000;
+
+    /// <summary>The oldest state version in which <see cref="IsFull"/> is written.</summary>
+    public const int FirstWithFull = 6;
+
+    /// <summary>Whether the leader has found that no further partition fits on its disk.</summary>
+    public bool IsFull { get; init; }
 }
 
 /// <summary>What holds for all placed tables: the row <c>$members</c> of <c>$placement</c>.</summary>
@@ -68,6 +74,11 @@ internal sealed record PlacementSettings(
             json.WriteString("zone", place.Zone);
             json.WriteNumber("weight", place.Weight ?? -1);
             json.WriteBoolean("leaving", place.IsLeaving);
+            if (place.IsFull)
+            {
+                json.WriteBoolean("full", true);
+            }
+
             json.WriteEndObject();
         }
 
@@ -92,5 +103,8 @@ internal sealed record PlacementSettings(
         ulong.Parse(json.GetProperty("disk").GetString()!, NumberStyles.HexNumber, CultureInfo.InvariantCulture),
         json.GetProperty("zone").GetString(),
         json.GetProperty("weight").GetInt32() is >= 0 and var weight ? weight : null,
-        json.GetProperty("leaving").GetBoolean());
+        json.GetProperty("leaving").GetBoolean())
+    {
+        IsFull = json.TryGetProperty("full", out var full) && full.GetBoolean(),
+    };
 }

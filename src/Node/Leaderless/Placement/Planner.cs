@@ -20,12 +20,18 @@ internal sealed class Planner
     private readonly Candidate[] _able;
     private readonly SortedSet<int>[] _held;
     private readonly List<List<int>> _holders = [];
+    private readonly long _seed;
+
+    /// <summary>How many zones have <see cref="MostInZone"/> copies of a row when all others have their part.</summary>
+    private readonly int _fullZones;
 
     /// <summary>Makes a planner for one plan.</summary>
     /// <param name="members">The members.</param>
     /// <param name="n">How many copies a row should have.</param>
-    public Planner(IEnumerable<Candidate> members, int n)
+    /// <param name="table">The table's name. Tables prefer different members, so that small ones spread too.</param>
+    public Planner(IEnumerable<Candidate> members, int n, string table)
     {
+        _seed = unchecked((long)Rank(0, table));
         _able = [.. members.Where(one => one.Weight > 0).OrderBy(one => one.Disk.Node, StringComparer.Ordinal)];
         _held = Array.ConvertAll(_able, _ => new SortedSet<int>());
         Copies = Math.Min(n, _able.Length);
@@ -34,6 +40,8 @@ internal sealed class Planner
         {
             MostInZone++;
         }
+
+        _fullZones = Copies - zones.Sum(size => Math.Min(MostInZone - 1, size));
     }
 
     /// <summary>How many copies a row gets: fewer than asked for when too few members have a weight.</summary>
@@ -41,6 +49,8 @@ internal sealed class Planner
 
     /// <summary>The most copies of a row in one zone.</summary>
     public int MostInZone { get; } = 1;
+
+    private bool IsSparse => _holders.Count * Copies < _able.Length;
 
     /// <summary>The order in which a partition prefers members.</summary>
     public static ulong Rank(long partition, string node) =>
@@ -55,7 +65,8 @@ internal sealed class Planner
         FillGaps();
         while (MoveOne())
         {
-            // A copy moves only if its receiver ends below where its giver was, so this can't swing.
+            // A copy moves only if its receiver ends below where its giver was, or as high and ranks before it.
+            // So this can't swing.
         }
 
         return [.. _holders.Select(holders => holders.Select(member => _able[member].Disk).ToImmutableArray())];
@@ -93,7 +104,7 @@ internal sealed class Planner
 
     private int LeastLoaded(int partition) => Enumerable.Range(0, _able.Length)
         .Where(member => _able[member].Takes && Fits(member, partition))
-        .OrderBy(member => (Load(member, 1), Rank(partition, _able[member].Disk.Node)))
+        .OrderBy(member => (Load(member, 1), RankOf(member, partition)))
         .FirstOrDefault(-1);
 
     private bool MoveOne()
@@ -102,10 +113,10 @@ internal sealed class Planner
         var takers = members.Where(member => _able[member].Takes).OrderBy(member => Load(member, 1)).ToList();
         foreach (var giver in members.OrderByDescending(member => Load(member)))
         {
-            foreach (var taker in takers.TakeWhile(taker => Load(taker, 1) < Load(giver)))
+            foreach (var taker in takers.Where(taker => IsBetter(taker, giver)))
             {
                 var partition = _held[giver].Where(one => Fits(taker, one, without: giver))
-                    .OrderBy(one => Rank(one, _able[taker].Disk.Node))
+                    .OrderBy(one => RankOf(taker, one))
                     .FirstOrDefault(-1);
                 if (partition >= 0)
                 {
@@ -120,14 +131,36 @@ internal sealed class Planner
         return false;
     }
 
+    /// <summary>A member that joins gets its share of the tables that have too few copies for all members.</summary>
+    private bool IsBetter(int taker, int giver) => Load(taker, 1) < Load(giver)
+        || (IsSparse && _held[taker].Count == 0 && Load(taker, 1) <= Load(giver) && RankOf(taker, 0) < RankOf(giver, 0));
+
+    private ulong RankOf(int member, int partition) =>
+        Rank(unchecked(_seed + (IsSparse ? 0 : partition)), _able[member].Disk.Node);
+
     private void Give(int partition, int member)
     {
         _holders[partition].Add(member);
         _held[member].Add(partition);
     }
 
-    private bool Fits(int member, int partition, int without = -1) => !_holders[partition].Contains(member)
-        && _holders[partition].Count(other => other != without && _able[other].Zone == _able[member].Zone) < MostInZone;
+    /// <summary>Zones differ by one copy at most, unless a zone has too few members.</summary>
+    private bool Fits(int member, int partition, int without = -1)
+    {
+        if (_holders[partition].Contains(member))
+        {
+            return false;
+        }
+
+        var zones = _holders[partition].Where(other => other != without).Select(other => _able[other].Zone);
+        var inZone = 1 + zones.Count(zone => zone == _able[member].Zone);
+        if (inZone != MostInZone || MostInZone == 1)
+        {
+            return inZone <= MostInZone;
+        }
+
+        return zones.CountBy(zone => zone).Count(zone => zone.Value == MostInZone) < _fullZones;
+    }
 
     private double Load(int member, int more = 0) => (double)(_held[member].Count + more) / _able[member].Weight;
 }

@@ -10,6 +10,7 @@ public sealed class MembershipRulesTests
     private static readonly MembershipRules _rules = new(silence: TimeSpan.FromSeconds(1), reach: 100);
 
     // The members: n1! leads, n2 is well, n3? is silent, n4- lacks too much, n5* was never heard of; l as a learner.
+    // n6~ is being rebuilt, and the last request to n7# failed.
     // What is asked for, and what is decided.
     public static TheoryData<string, string, string> Decisions => new()
     {
@@ -56,6 +57,16 @@ public sealed class MembershipRulesTests
         { "n1! n2 n3 n4? n5?", "remove n3", "WouldLoseQuorum" },
         { "n1! n2, pending", "remove n2", "ChangeInProgress" },
         { "n1! n2", "remove n9", "NoSuchMember" },
+
+        { "n1! n2~ n3", "remove n3", "WouldLoseQuorum" },
+        { "n1! n2~ n3", "demote n3", "WouldLoseQuorum" },
+        { "n1! n2~ n3", "remove n1", "WouldLoseQuorum" },
+        { "n1! n2~ n3", "remove n2", "n1, n3" },
+        { "n1! n2~ n3~ n4l", "promote n4", "WouldLoseQuorum" },
+        { "n1! n2~ n3 n4l", "promote n4", "n1, n2, n3, n4" },
+        { "n1! n2l~", "promote n2", "LearnerBehind" },
+        { "n1! n2~ n3 n4 n5", "remove n3", "n1, n2, n4, n5" },
+        { "n1! n2# n3", "remove n3", "WouldLoseQuorum" },
 
         { "n1! n2", "move n2 @9", "n1, n2" },
         { "n1! n2", "move n2 @1", "AddressTaken" },
@@ -135,7 +146,7 @@ public sealed class MembershipRulesTests
     private static MembershipView View(string text)
     {
         var parts = text.Split(", ");
-        var members = parts[0].Split(' ').Select(word => (Id: word.TrimEnd('!', '?', '-', '*', 'l'), Marks: word)).ToArray();
+        var members = parts[0].Split(' ').Select(word => (Id: word.TrimEnd('!', '?', '-', '*', '~', '#', 'l'), Marks: word)).ToArray();
         var configuration = new ClusterConfiguration(members.Select(member => new ConfiguredMember(
             Named(member.Id, member.Id[1..]),
             member.Marks.Contains('l', StringComparison.Ordinal) ? MemberRole.Learner : MemberRole.Voter,
@@ -148,6 +159,8 @@ public sealed class MembershipRulesTests
             {
                 '?' => new MemberHealth(TimeSpan.FromSeconds(5), 0),
                 '-' => new MemberHealth(TimeSpan.FromMilliseconds(10), 101),
+                '~' => new MemberHealth(TimeSpan.FromMilliseconds(10), 0) { IsRecovering = true },
+                '#' => new MemberHealth(TimeSpan.FromMilliseconds(10), 0) { HasFailed = true },
                 '*' => new MemberHealth(null, 1000),
                 _ => new MemberHealth(TimeSpan.FromMilliseconds(10), 100),
             });

@@ -1,0 +1,74 @@
+using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.Node.Consensus.Voting;
+
+namespace RaftCluster.Node.Consensus.CatchUp;
+
+/// <summary>
+/// Notices by the other nodes' testimony that this node runs on an old copy of its folder. The log in it is a true
+/// beginning of the history, so nothing is thrown away: the leader sends the rest. Until then the node must not help
+/// to elect a candidate that lacks what this node has forgotten.
+/// </summary>
+/// <param name="log">The log.</param>
+/// <param name="votes">The term.</param>
+/// <param name="progress">How much is applied.</param>
+/// <param name="isWhole">Whether the node takes itself to have all that it ever acknowledged.</param>
+/// <param name="enterTerm">Takes the node to a later term.</param>
+/// <param name="logger">Where it logs.</param>
+internal sealed partial class SetBackWatch(
+    IRaftLog log, IVoteStore votes, CommitProgress progress, Func<bool> isWhole, Action<long> enterTerm, ILogger logger)
+{
+    private readonly Lock _gate = new();
+    private volatile VoteFloor _floor = VoteFloor.None;
+    private volatile Loss? _loss;
+
+    /// <summary>What a candidate needs for this node's vote.</summary>
+    public VoteFloor Floor => _floor;
+
+    /// <summary>Why this node's rows are older than they once were; null when they are not.</summary>
+    public string? Reason => _loss is { } loss && progress.Applied.Reached < loss.Index ? loss.Why : null;
+
+    /// <summary>Takes another node's testimony.</summary>
+    /// <param name="witness">Its name.</param>
+    /// <param name="testimony">What it says.</param>
+    /// <param name="sharesHistory">Whether it is certainly of this node's history.</param>
+    public void Hear(string witness, Testimony testimony, bool sharesHistory)
+    {
+        var seen = testimony.Seen;
+        lock (_gate)
+        {
+            // This also holds a set-back majority back, whose witness has restarted and remembers nothing of them.
+            if (sharesHistory && _floor.Committed.IsBefore(testimony.Committed))
+            {
+                _floor = _floor with { Committed = testimony.Committed };
+            }
+
+            if (!isWhole() || (votes.Term >= seen.Term && log.LastIndex >= seen.Index))
+            {
+                return;
+            }
+
+            _floor = _floor with { ForgottenTerm = Math.Max(_floor.ForgottenTerm, seen.Term) };
+            if (_loss is null || _loss.Index < seen.Index)
+            {
+                var why = $"its folder is an old copy: {witness} saw it in term {seen.Term} with entry {seen.Index}, "
+                    + $"and it is in term {votes.Term} with entry {log.LastIndex}";
+                _loss = new Loss(seen.Index, why);
+                Log.SetBack(logger, why);
+            }
+        }
+
+        if (votes.Term < seen.Term)
+        {
+            enterTerm(seen.Term);
+        }
+    }
+
+    private sealed record Loss(long Index, string Why);
+
+    private static partial class Log
+    {
+        [LoggerMessage(1244, LogLevel.Warning, "was set back, and answers no read until it has caught up: {Reason}")]
+        public static partial void SetBack(ILogger logger, string reason);
+    }
+}

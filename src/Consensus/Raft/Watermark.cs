@@ -1,0 +1,34 @@
+using RaftCluster.Node.Consensus.Transport;
+
+namespace RaftCluster.Node.Consensus.Raft;
+
+/// <summary>
+/// The latest term in which a member was, and the last committed index that it had. A member that keeps its disk never
+/// falls below either. For any thread.
+/// </summary>
+internal sealed class Watermark
+{
+    private readonly Lock _gate = new();
+    private LogMark _mark;
+
+    /// <summary>Both, as far as this process has seen them.</summary>
+    public LogMark Mark
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _mark;
+            }
+        }
+    }
+
+    /// <summary>The member is in a term, and has a committed entry on its disk.</summary>
+    public void Raise(long term, long index)
+    {
+        lock (_gate)
+        {
+            _mark = _mark.Join(new LogMark(term, index));
+        }
+    }
+}

@@ -1,0 +1,153 @@
+using System.Buffers.Binary;
+using System.Text;
+
+namespace RaftCluster.Node.Consensus.Transport;
+
+/// <content>The two frames with which a connection begins.</content>
+internal static partial class Frame
+{
+    private const uint Magic = 0x31504352; // "RCP1"
+
+    /// <summary>Who calls, and whom it means.</summary>
+    /// <param name="Protocols">The protocols that the caller speaks.</param>
+    /// <param name="ClusterId">The caller's cluster.</param>
+    /// <param name="Channel">What the connection is for.</param>
+    /// <param name="Clock">The caller's wall clock, in milliseconds since 1970.</param>
+    /// <param name="From">The caller's id.</param>
+    /// <param name="To">The id of the node it means to reach.</param>
+    /// <param name="Configuration">The index of the newest configuration that the caller knows.</param>
+    /// <param name="StateVersion">The newest entries that the caller can apply.</param>
+    /// <param name="Lineage">What the caller knows of its history.</param>
+    /// <param name="Testimony">What the caller knows of the other node's log.</param>
+    public readonly record struct HelloBody(
+        ProtocolRange Protocols,
+        ulong ClusterId,
+        PeerChannel Channel,
+        long Clock,
+        string From,
+        string To,
+        long Configuration,
+        int StateVersion,
+        Lineage Lineage = default,
+        Testimony Testimony = default);
+
+    /// <summary>What the answering node says of itself.</summary>
+    /// <param name="Clock">Its wall clock, in milliseconds since 1970.</param>
+    /// <param name="Protocol">The protocol of this connection.</param>
+    /// <param name="StateVersion">The newest entries that it can apply.</param>
+    /// <param name="Lineage">What it knows of its history.</param>
+    /// <param name="Time">The time that counts there, if two wall clocks have agreed with it; else 0.</param>
+    /// <param name="Testimony">What it knows of the caller's log.</param>
+    public readonly record struct WelcomeBody(
+        long Clock, ushort Protocol, int StateVersion, Lineage Lineage = default, long Time = 0,
+        Testimony Testimony = default);
+
+    public static byte[] Hello(in HelloBody hello)
+    {
+        var from = Encoding.UTF8.GetBytes(hello.From);
+        var to = Encoding.UTF8.GetBytes(hello.To);
+        var trailer = TrailerOf(hello.Lineage, hello.Testimony);
+        var length = 4 + 2 + 8 + 1 + 8 + 1 + from.Length + 1 + to.Length + 8 + 2 + 2 + 24 + (8 * trailer.Length);
+        var frame = Head(FrameKind.Hello, length, out var body);
+        BinaryPrimitives.WriteUInt32LittleEndian(body, Magic);
+        BinaryPrimitives.WriteUInt16LittleEndian(body[4..], hello.Protocols.Highest);
+        BinaryPrimitives.WriteUInt64LittleEndian(body[6..], hello.ClusterId);
+        body[14] = (byte)hello.Channel;
+        BinaryPrimitives.WriteInt64LittleEndian(body[15..], hello.Clock);
+        body[23] = (byte)from.Length;
+        from.CopyTo(body[24..]);
+        body[24 + from.Length] = (byte)to.Length;
+        to.CopyTo(body[(25 + from.Length)..]);
+        var rest = body[(25 + from.Length + to.Length)..];
+        BinaryPrimitives.WriteInt64LittleEndian(rest, hello.Configuration);
+        BinaryPrimitives.WriteUInt16LittleEndian(rest[8..], hello.Protocols.Lowest);
+        BinaryPrimitives.WriteUInt16LittleEndian(rest[10..], checked((ushort)hello.StateVersion));
+        BinaryPrimitives.WriteInt64LittleEndian(rest[12..], hello.Lineage.Began);
+        BinaryPrimitives.WriteInt64LittleEndian(rest[20..], hello.Lineage.Reached);
+        BinaryPrimitives.WriteInt64LittleEndian(rest[28..], hello.Lineage.Unwritten);
+        for (var at = 0; at < trailer.Length; at++)
+        {
+            BinaryPrimitives.WriteInt64LittleEndian(rest[(36 + (8 * at))..], trailer[at]);
+        }
+
+        return frame;
+    }
+
+    public static HelloBody ReadHello(ReadOnlySpan<byte> body)
+    {
+        var reader = new FrameReader(body);
+        if (reader.UInt32() != Magic)
+        {
+            throw new InvalidDataException("the caller is not a node of this product");
+        }
+
+        var highest = reader.UInt16();
+        var hello = new HelloBody(
+            new ProtocolRange(highest, highest),
+            reader.UInt64(),
+            (PeerChannel)reader.Byte(),
+            reader.Int64(),
+            reader.Text(),
+            reader.Text(),
+            Configuration: 0,
+            StateVersion: 0);
+
+        // An older protocol's hello ends about here, and is refused by its number.
+        if (highest < FirstWithRange)
+        {
+            return hello;
+        }
+
+        hello = hello with
+        {
+            Configuration = reader.Int64(),
+            Protocols = new ProtocolRange(reader.UInt16(), highest),
+            StateVersion = reader.UInt16(),
+            Lineage = ReadLineage(ref reader),
+        };
+        var (historyId, testimony) = ReadTrailer(ref reader);
+        return hello with { Lineage = hello.Lineage with { HistoryId = historyId }, Testimony = testimony };
+    }
+
+    public static byte[] Welcome(in WelcomeBody welcome) => Numbers(
+        FrameKind.Welcome,
+        [
+            welcome.Clock, welcome.Protocol, welcome.StateVersion,
+            welcome.Lineage.Began, welcome.Lineage.Reached, welcome.Lineage.Unwritten, welcome.Time,
+            .. TrailerOf(welcome.Lineage, welcome.Testimony),
+        ]);
+
+    public static WelcomeBody ReadWelcome(ReadOnlySpan<byte> body)
+    {
+        var reader = new FrameReader(body);
+        var welcome = new WelcomeBody(
+            reader.Int64(), checked((ushort)reader.Int64()), checked((int)reader.Int64()), ReadLineage(ref reader),
+            reader.Remaining > 0 ? reader.Int64() : 0);
+        var (historyId, testimony) = ReadTrailer(ref reader);
+        return welcome with { Lineage = welcome.Lineage with { HistoryId = historyId }, Testimony = testimony };
+    }
+
+    /// <summary>Protocol 7 and those before state none.</summary>
+    private static Lineage ReadLineage(ref FrameReader reader) =>
+        reader.Remaining >= 24 ? new Lineage(reader.Int64(), reader.Int64(), reader.Int64()) : default;
+
+    /// <summary>What 0.4.0 has added behind both frames. Older nodes skip it.</summary>
+    private static long[] TrailerOf(Lineage lineage, Testimony testimony) =>
+        lineage.HistoryId == 0 && testimony == default ? [] :
+        [
+            unchecked((long)lineage.HistoryId),
+            testimony.Committed.Term, testimony.Committed.Index, testimony.Seen.Term, testimony.Seen.Index,
+        ];
+
+    private static (ulong HistoryId, Testimony Testimony) ReadTrailer(ref FrameReader reader)
+    {
+        if (reader.Remaining < 5 * sizeof(long))
+        {
+            return default;
+        }
+
+        var historyId = unchecked((ulong)reader.Int64());
+        var committed = new LogMark(reader.Int64(), reader.Int64());
+        return (historyId, new Testimony(committed, Seen: new LogMark(reader.Int64(), reader.Int64())));
+    }
+}
