@@ -98,6 +98,9 @@ internal interface IRowChanges
     /// <summary>Writes one of the <see cref="Notes"/>; an empty value stands for none.</summary>
     void Note(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value);
 
+    /// <inheritdoc cref="Notes.IdOffsetOf"/>
+    long IdOffset { get; set; }
+
     /// <summary>Replaces a record of a subscription; null removes it.</summary>
     void SaveProgress(string name, ProgressPart part, ProgressRecord? record);
 

@@ -9,6 +9,9 @@ internal interface ITransactionRows
     /// <summary>The revision that this transaction gets if it changes something.</summary>
     long Revision { get; }
 
+    /// <summary>The number of a fence or a lease that this transaction makes: see <see cref="Notes.IdOffsetOf"/>.</summary>
+    long NewId { get; }
+
     /// <summary>The index of the log entry.</summary>
     long Index { get; }
 

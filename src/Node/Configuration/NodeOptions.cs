@@ -97,6 +97,9 @@ public sealed record NodeOptions
     /// <summary>Who decides that this node stands for election.</summary>
     public FailoverMode Failover { get; init; }
 
+    /// <inheritdoc cref="ConsensusOptions.NeedsAllToBegin"/>
+    public bool NeedsAllToBegin { get; init; }
+
     /// <summary>The cluster's name among others that share tables with it; null for none.</summary>
     public string? Site { get; init; }
 

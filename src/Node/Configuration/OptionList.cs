@@ -27,6 +27,7 @@ internal static class OptionList
         new("listen", "IP", "the address that both ports listen on, if others reach the node by a name or another address; 0.0.0.0 for all (default the addresses above)"),
         new("members", "LIST", "a new cluster's members: n1=http://127.0.0.1:8001/127.0.0.1:7001,n2=… (default this node alone)"),
         new("join", "URL", "join the cluster of the node with this HTTP API, if the data folder is new; with --members, begin a cluster if there is none"),
+        new("first-start", "WHO", "majority, or all: how many of --members must run with empty folders for a cluster to begin (default majority)"),
         new("promote", "WAY", "how a node that joins gets a vote: auto, manual, or never (a read replica; default auto)"),
         new("cluster", "NAME", "the cluster's name: 1 to 64 characters (default raft)"),
         new("cluster-id", "HEX", "the cluster's id: 16 hexadecimal digits (default a hash of its name and members)"),

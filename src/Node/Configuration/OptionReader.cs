@@ -114,6 +114,7 @@ public sealed partial class OptionReader
             ElectionTimeout = Time("election-timeout", 600, least: 50, most: 60_000),
             HeartbeatInterval = Time("heartbeat-interval", 100, least: 10, most: 20_000),
             Failover = Choice("failover", FailoverMode.Automatic, _failovers),
+            NeedsAllToBegin = Choice("first-start", false, _firstStarts),
             StateVersion = Number("state-version", EntryCodec.Format, least: ConsensusOptions.FirstVersion, most: EntryCodec.Format),
             MaxValue = (int)Size("max-value", 1 << 20, least: 1, most: 4 << 20),
             IdempotencyKeep = Time("idempotency-keep", 86_400_000, least: 1000, most: int.MaxValue),
@@ -201,6 +202,8 @@ public sealed partial class OptionReader
 
     private static readonly (string, Promotion)[] _promotions =
         [("auto", Promotion.Auto), ("manual", Promotion.Manual), ("never", Promotion.Never)];
+
+    private static readonly (string, bool)[] _firstStarts = [("majority", false), ("all", true)];
 
     private static readonly (string, FailoverMode)[] _failovers = [("automatic", FailoverMode.Automatic), ("manual", FailoverMode.Manual)];
 

@@ -257,6 +257,7 @@ internal sealed partial class NodeHost(
         ElectionTimeout = options.ElectionTimeout,
         HeartbeatInterval = options.HeartbeatInterval,
         Failover = options.Failover,
+        NeedsAllToBegin = options.NeedsAllToBegin,
         StateVersion = options.StateVersion,
         BeginsWithNewest = true,
         MaximumClockSkew = options.MaxClockSkew,

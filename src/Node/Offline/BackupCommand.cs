@@ -177,6 +177,10 @@ internal static class BackupCommand
         {
             output.WriteLine(RevisionRaise.Describe(raised));
         }
+        else if (!RevisionRaise.KeepsIdsApart(raises: false, chain.Headers[^1].StateVersion))
+        {
+            output.WriteLine(RevisionRaise.IdsComeAgain);
+        }
 
         output.WriteLine($"it is node {identity.Node} of a new cluster {identity.ClusterId}, epoch {identity.Epoch}: session tokens and feed");
         output.WriteLine("cursors of the cluster that was backed up are refused there");

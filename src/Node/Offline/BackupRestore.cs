@@ -111,10 +111,10 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         }
 
         var raises = Raises ?? last.EtcdClients;
-        var start = raises || last.EtcdClients
+        var start = RevisionRaise.KeepsIdsApart(raises, last.StateVersion) || last.EtcdClients
             ? RevisionRaise.Run(
                 Path.Combine(folder.Path, StorePointer.First.Folder), last.EtcdClients, raises,
-                TimeProvider.System.GetUtcNow())
+                TimeProvider.System.GetUtcNow(), last.StateVersion)
             : position;
         using (var vote = VoteStore.Open(log, Leave))
         {

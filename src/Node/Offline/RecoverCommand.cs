@@ -101,6 +101,10 @@ internal static class RecoverCommand
             {
                 output.WriteLine($"Now {RevisionRaise.Describe(raised)}.");
             }
+            else if (!RevisionRaise.KeepsIdsApart(raises: false, recovery.Newest.Members?.StateVersion ?? 0))
+            {
+                output.WriteLine($"Note that {RevisionRaise.IdsComeAgain}.");
+            }
 
             output.WriteLine($"The old files are kept in {Path.Combine(recovery.Newest.Path, $"before-epoch-{identity.Epoch}")}.");
             output.WriteLine("NEVER START A NODE ON THE OTHER OLD FOLDERS AGAIN: they belong to a history that has ended.");

@@ -154,7 +154,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
     public static ulong IdOf(NodeIdentity identity) =>
         ulong.Parse(identity.ClusterId, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
 
-    /// <summary>Notes the last revision of the old history, and raises the revision if that is wanted.</summary>
+    /// <summary>Notes the last revision of the old history, and raises the revision or shifts the ids.</summary>
     private static async Task<long?> ForkAsync(
         SurvivingFolder chosen, NodeIdentity identity, bool raises, DateTimeOffset now)
     {
@@ -171,7 +171,8 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
             .ConfigureAwait(false);
         RevisionRaise.ApplyRest(storage.Rows, storage.Log);
         lineage.ForkedAt(storage.Rows.Applied.Revision).Save(chosen.Path);
-        return raises ? await RevisionRaise.RunAsync(storage.Rows, storage.Log, now).ConfigureAwait(false) : null;
+        var stateVersion = storage.Newest.Configuration.StateVersion;
+        return await RevisionRaise.RunAsync(storage.Rows, storage.Log, raises, stateVersion, now).ConfigureAwait(false);
     }
 
     private static bool MayHaveLeaderlessTables(SurvivingFolder chosen) =>

@@ -1,6 +1,7 @@
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Retention;
 using RaftCluster.Node.Subscriptions;
+using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 using RaftCluster.StateMachine.Subscriptions;
@@ -10,6 +11,7 @@ namespace RaftCluster.Node.Offline;
 /// <summary>
 /// Moves a restored or recovered store past every revision that the old cluster can have reached. etcd's clients know
 /// no epochs: only "compacted" tells them to read everything again. Ids of leases and fences count revisions too.
+/// Where the revision and the history stay, those ids alone are moved, by an offset.
 /// </summary>
 internal static class RevisionRaise
 {
@@ -18,6 +20,10 @@ internal static class RevisionRaise
 
     /// <summary>Keeps the revision and the history, also of a cluster that etcd's clients have used.</summary>
     public const string Keep = "--keep-revision";
+
+    /// <summary>Tells people that <see cref="KeepsIdsApart"/> does not hold.</summary>
+    public const string IdsComeAgain =
+        $"below state version 6 fences and ids of leases may be given out a second time: if you use locks, do this with {Raise}";
 
     private const long Margin = 1_000_000_000;
     private const int ReadBytes = 4 << 20;
@@ -62,50 +68,87 @@ internal static class RevisionRaise
         }
     }
 
-    /// <summary>Applies the rest of a log, and then raises the revision by one more entry.</summary>
+    /// <summary>Applies the rest of a log, and then raises the revision or shifts the ids by one more entry.</summary>
     /// <param name="rows">The rows.</param>
     /// <param name="log">Their log, all of which counts.</param>
+    /// <param name="raises">Whether to raise.</param>
+    /// <param name="stateVersion">The cluster's state version.</param>
     /// <param name="now">The time.</param>
-    /// <returns>The new revision.</returns>
-    public static async Task<long> RunAsync(RowStore rows, IRaftLog log, DateTimeOffset now)
+    /// <returns>The new revision; null when it is not raised.</returns>
+    public static async Task<long?> RunAsync(
+        RowStore rows, IRaftLog log, bool raises, int stateVersion, DateTimeOffset now)
     {
         ApplyRest(rows, log);
-        var (raise, term) = (EntryOf(rows, RaiseOf(rows, now)), Math.Max(1, rows.Applied.Term));
-        var index = log.Append(term, LogEntryKind.Command, raise);
-        _ = await log.SyncAsync(index).ConfigureAwait(false);
-        _ = rows.Apply(index, term, raise);
-        return rows.Applied.Revision;
+        if (ChangesOf(rows, raises, stateVersion, now) is [_, ..] changes)
+        {
+            var (entry, term) = (EntryOf(rows, changes), Math.Max(1, rows.Applied.Term));
+            var index = log.Append(term, LogEntryKind.Command, entry);
+            _ = await log.SyncAsync(index).ConfigureAwait(false);
+            _ = rows.Apply(index, term, entry);
+        }
+
+        return raises ? rows.Applied.Revision : null;
     }
 
-    /// <summary>Raises the revision of rows that have no log yet.</summary>
+    /// <summary>Raises the revision of rows that have no log yet, or shifts their ids.</summary>
     /// <param name="folder">The rows.</param>
     /// <param name="hasEtcdClients">Whether etcd's clients have used the cluster. The new one remembers that.</param>
     /// <param name="raises">Whether to raise.</param>
     /// <param name="now">The time.</param>
+    /// <param name="stateVersion">The cluster's state version, as a backup states it.</param>
     /// <returns>Where the rows stand afterwards.</returns>
-    public static AppliedPosition Run(string folder, bool hasEtcdClients, bool raises, DateTimeOffset now)
+    public static AppliedPosition Run(
+        string folder, bool hasEtcdClients, bool raises, DateTimeOffset now, int stateVersion = 0)
     {
         using var rows = RowStore.Open(folder);
         if (hasEtcdClients)
         {
-            Apply(rows, Notes.NoteEtcdClients);
+            Apply(rows, [EntryCodec.EncodeTransaction(Notes.NoteEtcdClients)]);
         }
 
-        if (raises)
+        if (ChangesOf(rows, raises, stateVersion, now) is [_, ..] changes)
         {
-            Apply(rows, RaiseOf(rows, now));
+            Apply(rows, changes);
         }
 
         return rows.Applied;
     }
 
+    /// <summary>Whether the new cluster gives out no fence and no id of a lease that the old one may have given.</summary>
+    public static bool KeepsIdsApart(bool raises, int stateVersion) => raises || stateVersion >= Notes.FirstWithIdOffset;
+
+    private static byte[][] ChangesOf(RowStore rows, bool raises, int stateVersion, DateTimeOffset now)
+    {
+        using var view = rows.Read();
+        var offset = Notes.IdOffsetOf(view);
+        var target = TargetOf(rows.Applied with { Revision = rows.Applied.Revision + offset }, now);
+        if (!raises)
+        {
+            return KeepsIdsApart(raises, stateVersion) ? [Notes.EncodeIdOffset(target - rows.Applied.Revision)] : [];
+        }
+
+        var raise = KeyOfKubernetes(view).Concat(RaiseOf(view, target)).Select(one => EntryCodec.EncodeTransaction(one));
+        return offset == 0 ? [.. raise] : [Notes.EncodeIdOffset(0), .. raise];
+    }
+
+    /// <summary>
+    /// A running kube-apiserver panics when the key of its compactions is gone, and a backup from before the first
+    /// one lacks it. The value is the one that the first compaction writes.
+    /// </summary>
+    private static Transaction[] KeyOfKubernetes(IRowReader view)
+    {
+        var (key, revision) = ("compact_rev_key"u8.ToArray(), view.Position.Revision);
+        return view.Get(TableNames.KeyValue, key, revision) is null
+            && view.Range(TableNames.KeyValue, KeyRange.Prefix("/registry/"u8.ToArray()), revision).Any()
+                ? [Transaction.Of(new Operation.Put(TableNames.KeyValue, key, "0"u8.ToArray(), ContentType: null))]
+                : [];
+    }
+
     /// <summary>
     /// Subscriptions that have delivered everything go on behind the new revision. The others are lost.
     /// </summary>
-    private static Transaction[] RaiseOf(RowStore rows, DateTimeOffset now)
+    private static Transaction[] RaiseOf(IRowReader view, long target)
     {
-        var target = TargetOf(rows.Applied, now);
-        using var view = rows.Read();
         var moves =
             from name in SubscriptionRow.Names(view)
             let found = SubscriptionRow.Find(view, name)!
@@ -118,12 +161,12 @@ internal static class RevisionRaise
         return [.. moves, Compaction.Of(target, raises: true)];
     }
 
-    private static void Apply(RowStore rows, params Transaction[] transactions) =>
+    private static void Apply(RowStore rows, byte[][] transactions) =>
         rows.Apply(rows.Applied.Index + 1, Math.Max(1, rows.Applied.Term), EntryOf(rows, transactions));
 
     // The history's own time: this machine's clock may be ahead of the nodes' clocks.
-    private static byte[] EntryOf(RowStore rows, Transaction[] transactions) => EntryCodec.ComposeEntry(
+    private static byte[] EntryOf(RowStore rows, byte[][] transactions) => EntryCodec.ComposeEntry(
         RequestId.From(Guid.NewGuid()),
         rows.Applied.Time,
-        [.. transactions.Select(static one => EntryCodec.EncodeTransaction(one))]);
+        [.. transactions]);
 }

@@ -3,12 +3,15 @@ using System.Buffers.Binary;
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// What all nodes remember beside the rows. A note makes no revision and is not in the state hash, and no entry's
-/// effect depends on one. Its transaction reads a row of a table that has none, so nodes of earlier versions apply it
-/// too.
+/// What all nodes remember beside the rows. A note makes no revision and is not in the state hash. Its transaction
+/// reads a row of a table that has none, so nodes of earlier versions apply it too. Only the offset of ids changes what
+/// later entries do, and so it needs a later format.
 /// </summary>
 public static class Notes
 {
+    /// <summary>The oldest format whose readers add the offset of ids.</summary>
+    public const byte FirstWithIdOffset = 6;
+
     private const string Table = "$notes";
     private const string KeyValue = "kv";
 
@@ -21,10 +24,29 @@ public static class Notes
 
     internal static ReadOnlySpan<byte> EtcdClients => "etcd-clients"u8;
 
+    internal static ReadOnlySpan<byte> IdOffset => "id-offset"u8;
+
+    /// <summary>No caller can name a key with a NUL.</summary>
+    private static ReadOnlySpan<byte> SetIdOffset => "id-offset\0"u8;
+
     private static ReadOnlySpan<byte> Refusal => "refused-write"u8;
 
     /// <summary>Whether etcd's clients have used this cluster.</summary>
     public static bool HasEtcdClients(IRowReader rows) => rows.Note(EtcdClients).Length > 0;
+
+    /// <summary>
+    /// What is added to a revision to make a fence or a lease's id. It is 0 until a restore or a recovery, after which
+    /// revisions come a second time.
+    /// </summary>
+    public static long IdOffsetOf(IRowReader rows) => ReadIdOffset(rows.Note(IdOffset));
+
+    /// <summary>Encodes the transaction that sets <see cref="IdOffsetOf"/>.</summary>
+    public static byte[] EncodeIdOffset(long offset)
+    {
+        byte[] key = [.. SetIdOffset, .. new byte[sizeof(long)]];
+        BinaryPrimitives.WriteInt64LittleEndian(key.AsSpan(SetIdOffset.Length), offset);
+        return EntryCodec.EncodeTransactionOf(FirstWithIdOffset, Transaction.Of(new Operation.Get(Table, key)));
+    }
 
     /// <summary>Whether the quota of <c>kv</c> still has no room for the write that it refused last.</summary>
     public static bool IsOverQuota(IRowReader rows)
@@ -59,7 +81,14 @@ public static class Notes
         {
             rows.Note(Refusal, []);
         }
+        else if (name.Length == SetIdOffset.Length + sizeof(long) && name.Span.StartsWith(SetIdOffset))
+        {
+            rows.IdOffset = ReadIdOffset(name.Span[SetIdOffset.Length..]);
+        }
     }
+
+    internal static long ReadIdOffset(ReadOnlySpan<byte> note) =>
+        note.Length == sizeof(long) ? BinaryPrimitives.ReadInt64LittleEndian(note) : 0;
 
     /// <summary>A quota refused a change.</summary>
     internal static void Refused(IRowChanges rows, string table, TableSize change)

@@ -17,10 +17,10 @@ internal static class LeaseRules
         return id;
     }
 
-    /// <summary>The transaction's revision, or the first number behind it in a fixed order that no client has chosen for a lease.</summary>
+    /// <summary>The transaction's new id, or the first number behind it in a fixed order that no client has chosen for a lease.</summary>
     public static long FreeId(ITransactionRows rows)
     {
-        var id = rows.Revision;
+        var id = rows.NewId;
         while (id == 0 || rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(id)) is not null)
         {
             id = unchecked(id + Step) & long.MaxValue;

@@ -6,6 +6,7 @@ namespace RaftCluster.StateMachine.Locks;
 /// <summary>
 /// The rules that all operations on locks share. A lock has one holder at most; those who wait are served in the order they came;
 /// and the number of a holding, its fence, is the revision that began it, so that a later one is always greater.
+/// After a restore or a recovery an offset is added, so that this also holds against the old history.
 /// </summary>
 internal static class LockRules
 {
@@ -25,7 +26,7 @@ internal static class LockRules
                 ? after with
                 {
                     Guards = Union(after.Guards, first.Guards),
-                    Fence = rows.Revision,
+                    Fence = rows.NewId,
                     Holder = new LockHolder(first.Owner, first.Lease, rows.Time),
                     Waiters = after.Waiters.RemoveAt(0),
                 }

@@ -61,8 +61,8 @@ public abstract partial record Operation
             if (row.Holder is not { } holder)
             {
                 holder = new LockHolder(Owner, MakeLease(rows, key), rows.Time);
-                LockRules.Save(rows, key, row with { Guards = LockRules.Union(row.Guards, guards), Fence = rows.Revision, Holder = holder });
-                return new OperationResult.LockHeld(rows.Revision, holder.Lease, holder.Since);
+                LockRules.Save(rows, key, row with { Guards = LockRules.Union(row.Guards, guards), Fence = rows.NewId, Holder = holder });
+                return new OperationResult.LockHeld(rows.NewId, holder.Lease, holder.Since);
             }
 
             if (holder.Owner == Owner)

@@ -13,6 +13,8 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
 
     public long Revision => position.Revision + 1;
 
+    public long NewId => Revision + rows.IdOffset;
+
     public long Index => position.Index;
 
     public long Term => position.Term;

@@ -30,13 +30,13 @@ internal static class BackupFiles
     };
 
     /// <summary>Makes a full backup of a store.</summary>
-    public static async Task<BackupHeader> FullAsync(RowStore store, string copy, string file)
+    public static async Task<BackupHeader> FullAsync(RowStore store, string copy, string file, int stateVersion = 0)
     {
         var position = store.Checkpoint(copy);
         ImmutableArray<BackupFile> files =
             [.. new DirectoryInfo(copy).GetFiles().OrderBy(each => each.Name, StringComparer.Ordinal).Select(each => new BackupFile(each.Name, each.Length))];
         using var view = store.Read();
-        var header = Header.At(position, view.OldestRevision) with { Files = files };
+        var header = Header.At(position, view.OldestRevision) with { Files = files, StateVersion = stateVersion };
         await using var target = File.Create(file);
         using var writer = new BackupWriter(target);
         await BackupContent.WriteFullAsync(writer, header, copy, TestContext.Current.CancellationToken);

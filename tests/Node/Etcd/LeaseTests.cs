@@ -53,6 +53,20 @@ public sealed class LeaseTests
     }
 
     [Fact]
+    public async Task Lease_of_another_cluster_cannot_be_renewed()
+    {
+        await using var old = await TestNode.LeaderAsync();
+        await using var next = await TestNode.LeaderAsync();
+        var (id, other) = (await GrantAsync(new EtcdClient(old), id: 0), await GrantAsync(new EtcdClient(next), id: 0));
+
+        var left = await new EtcdClient(next).CallAsync<LeaseTimeToLiveResponse>(
+            "Lease/LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = id });
+
+        Assert.Equal(-1, left.TTL);
+        Assert.All(new[] { id, other }, each => Assert.InRange(each, 1, (1L << 53) - 1));
+    }
+
+    [Fact]
     public async Task Clients_choose_ids_even_those_that_revisions_are_about_to_have()
     {
         await using var node = await TestNode.LeaderAsync();
@@ -67,7 +81,8 @@ public sealed class LeaseTests
         var all = chosen.ToList();
         while (all.Count < 10)
         {
-            all.Add(await GrantAsync(client, id: 0));
+            var granted = await node.SendAsync("POST", "/v1/leases", """{"ttl":"60s"}""", "Content-Type: application/json");
+            all.Add(granted.Json.GetProperty("id").GetInt64());
         }
 
         Assert.Equal(all, (await client.CallAsync<LeaseLeasesResponse>("Lease/LeaseLeases", new LeaseLeasesRequest())).Leases.Select(lease => lease.ID));

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Changes;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
@@ -49,7 +50,23 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
         var envelope = IsDebezium ? new DebeziumJson(node.Options.Cluster) : null;
         return From == 0
             ? Feed.FromRows(node.Feeds, Filter, envelope)
-            : Feed.From(node.Feeds, Filter, From ?? revision + 1, envelope);
+            : Feed.From(node.Feeds, Filter, FirstRevision(node.Store, revision), envelope);
+    }
+
+    /// <summary>
+    /// Clients follow the locks from the fence that they were given. After a restore or a recovery that is far beyond
+    /// every revision, and stands for the revision of its grant.
+    /// </summary>
+    private long FirstRevision(IStateMachine store, long revision)
+    {
+        if (From is not { } from || from <= revision + 1 || Filter.TableName != SystemTables.Locks)
+        {
+            return From ?? revision + 1;
+        }
+
+        using var view = store.Read();
+        var offset = Notes.IdOffsetOf(view);
+        return from > offset ? from - offset : from;
     }
 
     /// <summary>Takes a reader's place, which <see cref="ChangeHub.Leave"/> gives back.</summary>

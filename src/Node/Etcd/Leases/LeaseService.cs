@@ -42,7 +42,12 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
         }
 
         var ttl = Math.Max(request.TTL, EtcdLimits.ShortestLease);
-        var grant = new Operation.GrantLease(ttl * 1000, Owner: null) { Id = request.ID, IsLarge = true, On = LeaseScopes.OfMaker(call) };
+        var grant = new Operation.GrantLease(ttl * 1000, Owner: null)
+        {
+            Id = request.ID > 0 ? request.ID : DrawId(),
+            IsLarge = true,
+            On = LeaseScopes.OfMaker(call),
+        };
         var (outcome, refusal) = await proposals.ProposeAsync(EntryCodec.EncodeTransaction(Transaction.Of(grant)), call);
         if (refusal == EtcdStatus.NotCapable)
         {
@@ -187,6 +192,12 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
         (answer.TTL, answer.GrantedTTL) = ((long)kept.Remaining.TotalSeconds, Seconds(kept.Ttl));
         return (request.Keys ? AddKeys(call, answer) : null) ?? Reply.Of(answer);
     }
+
+    /// <summary>
+    /// etcd's clients know no histories, and renew their ids in whatever cluster answers at the old address. So the
+    /// ids are random: above every revision, and below 2^53, since the HTTP API shows them as numbers.
+    /// </summary>
+    private static long DrawId() => Random.Shared.NextInt64(1L << 52, 1L << 53);
 
     private static bool IsAbsent(Result? result) => result is Result.Refused { Problem.Code: ProblemCode.LeaseAbsent };
 

@@ -56,7 +56,7 @@ internal static class LeaseSpec
         Body = Body.Json(ObjectOf(
             Required("ttl", Period, $"How long it lasts without a keep-alive: {CommonSpec.TtlRange}."),
             Optional("owner", Text, $"For people to read: up to {LeaseRecord.MaximumOwnerLength} bytes."))),
-        Responses = [new(201, "The lease; its id is the revision that made it.", Body.Json(_lease), Location, Replayed)],
+        Responses = [new(201, "The lease; its id is the revision that made it, plus an offset after a restore or a recovery.", Body.Json(_lease), Location, Replayed)],
         Problems = [DiskFull],
     };
 
