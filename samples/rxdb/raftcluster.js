@@ -4,6 +4,7 @@ import { replicateRxCollection } from 'rxdb/plugins/replication'
 import { Subject } from 'rxjs'
 
 const LONGEST_UPLOAD = 4 << 20
+const BATCH = 100
 const DEFINITION_INTERVAL = 15_000
 
 const warn = (refusal, doc) => console.warn('RaftCluster did not take a document', refusal, doc)
@@ -34,15 +35,16 @@ export function replicateRaftCluster({
   let quiet
   let cursor
   let definition
+  let definitionTime = Date.now()
 
   async function pull(checkpoint = { next: 0 }) {
     await notes.load()
     definition ??= await cluster.definition()
-    const pushed = [...notes.all].filter(([, note]) => !note.refusal)
+    const pushed = notes.entries().filter(([, note]) => !note.refusal).slice(0, BATCH)
 
     // RxDB ignores a pulled document until it has noted the end of that document's push.
     if (pushed.length > 0) await replication.internalReplicationState.streamQueue.up
-    const settled = pushed.map(([id]) => [id, notes.all.get(id)]).filter(([, note]) => note && !note.refusal)
+    const settled = pushed.map(([id]) => [id, notes.get(id)]).filter(([, note]) => note && !note.refusal)
     let position = quiet && deepEqual(quiet.checkpoint, checkpoint) ? quiet.position : checkpoint
     const docs = new Map()
     for (let isAtEnd = false; !isAtEnd && docs.size === 0;) {
@@ -53,13 +55,13 @@ export function replicateRaftCluster({
     const reads = await Promise.all(settled.map(([id]) => cluster.read(id)))
     if (replication.isStoppedOrPaused()) return { documents: [], checkpoint }
     settled.forEach(([id, note], at) => {
-      if (notes.all.get(id) !== note) return
-      notes.all.delete(id)
+      if (notes.get(id) !== note) return
+      notes.delete(id)
       floors.set(id, reads[at].revision)
       docs.set(id, docOf(id, reads[at].row ?? note.doc, !reads[at].row))
     })
     if (settled.length > 0) await notes.save()
-    const documents = [...docs.values()].filter(doc => !notes.all.has(doc[primary]))
+    const documents = [...docs.values()].filter(doc => !notes.has(doc[primary]))
     floors.forEach((floor, id) => floor < position.next && floors.delete(id))
     quiet = documents.length === 0 ? { checkpoint, position } : undefined
     cursor = position
@@ -90,7 +92,7 @@ export function replicateRaftCluster({
     if (isRestored) await reportLost(rows)
     for (const [id, { row, isGone, revision }] of rows) {
       const isOld = (isWhole ? batch.next - 1 : revision) < floors.get(id)
-      if (!isOld && !notes.all.has(id)) docs.set(id, docOf(id, row, isGone))
+      if (!isOld && !notes.has(id)) docs.set(id, docOf(id, row, isGone))
     }
     return [{ next: batch.next, session: batch.session, definition: shownBy }, batch.events.length === 0]
   }
@@ -100,7 +102,7 @@ export function replicateRaftCluster({
     const synced = await getAssumedMasterState(replication.internalReplicationState, [...rows.keys()])
     for (const [id, { docData }] of Object.entries(synced)) {
       const { row, isGone } = rows.get(id)
-      if (notes.all.get(id)?.refusal || deepEqual(rowOf(docData), rowOf(docOf(id, row, isGone)))) continue
+      if (notes.get(id)?.refusal || deepEqual(rowOf(docData), rowOf(docOf(id, row, isGone)))) continue
       const detail = 'the cluster was restored, and has another version of this document or none'
       await onRefused({ code: 'out-of-step', table, key: prefix + id, columns: [], detail }, docData)
     }
@@ -114,7 +116,7 @@ export function replicateRaftCluster({
       return { id: doc[primary], doc, assumed, base: assumed, value: rowOf(doc) }
     })
     await findBases(changes)
-    for (const { id, doc, assumed, base } of changes) notes.all.set(id, { doc, assumed, base, isSent: true })
+    for (const { id, doc, assumed, base } of changes) notes.set(id, { doc, assumed, base, isSent: true })
     await notes.save()
     if (replication.isStopped()) return []
 
@@ -125,7 +127,7 @@ export function replicateRaftCluster({
       if (refusal.code) await onRefused(refusal, doc)
       if (refusal.code === 'conflict') conflicts.push(docOf(id, row ?? doc, !row))
       const isKept = refusal.code && refusal.code !== 'conflict'
-      notes.all.set(id, { doc, assumed, base, isSent: !refusal.code, ...(isKept && { refusal }) })
+      notes.set(id, { doc, assumed, base, isSent: !refusal.code, ...(isKept && { refusal }) })
     }
     await notes.save()
     stream$.next('RESYNC')
@@ -136,7 +138,7 @@ export function replicateRaftCluster({
   async function findBases(changes) {
     const unsure = []
     for (const change of changes) {
-      const note = notes.all.get(change.id)
+      const note = notes.get(change.id)
       const isUnnoted = note?.isSent && deepEqual(note.assumed, change.assumed)
       if (note?.refusal || isUnnoted) change.base = note.base
       if (isUnnoted && !deepEqual(rowOf(note.doc), change.value)) unsure.push([change, rowOf(note.doc)])
@@ -168,21 +170,20 @@ export function replicateRaftCluster({
   }
 
   async function watch() {
-    for (let checked = Date.now(); !end.signal.aborted;) {
-      const pause = await look(Date.now() - checked > DEFINITION_INTERVAL).catch(() => 1000)
-      if (Date.now() - checked > DEFINITION_INTERVAL && pause === null) checked = Date.now()
+    while (!end.signal.aborted) {
+      const pause = await look().catch(() => 1000)
       if (pause) await new Promise(resolve => setTimeout(resolve, pause))
     }
   }
 
-  // Waits for news, and has RxDB pull them. Returns how long to pause; null after a look at the definition.
-  async function look(atDefinition) {
+  // Waits for news, and has RxDB pull them. Returns how long to pause.
+  async function look() {
     const from = cursor
     if (!from) return 100
-    if (atDefinition) {
+    if (Date.now() - definitionTime > DEFINITION_INTERVAL) {
       definition = await cluster.definition()
+      definitionTime = Date.now()
       if (definition !== from.definition) stream$.next('RESYNC')
-      return null
     }
     const next = await cluster.wait(from, end.signal)
     if (!next) {
@@ -206,14 +207,14 @@ export function replicateRaftCluster({
   async function refusedNote(id) {
     await replication.startPromise
     await notes.load()
-    return notes.all.get(id)?.refusal && notes.all.get(id)
+    return notes.get(id)?.refusal && notes.get(id)
   }
 
   return Object.assign(replication, {
     /** The documents that the device shows although the cluster refused them, each with its refusal. */
     async refused() {
       await refusedNote()
-      return [...notes.all.values()].filter(note => note.refusal).map(({ refusal, doc }) => ({ refusal, doc }))
+      return notes.entries().flatMap(([, { refusal, doc }]) => refusal ? [{ refusal, doc }] : [])
     },
 
     /** Sends a refused document again, as when its table has been made meanwhile. */
@@ -222,8 +223,8 @@ export function replicateRaftCluster({
       if (!note) return
       const { row: _row, ...refusal } = (await write([{ id, base: note.base, value: rowOf(note.doc) }])).get(id) ?? {}
       if (refusal.code) await onRefused(refusal, note.doc)
-      if (notes.all.get(id) !== note) return
-      notes.all.set(id, refusal.code ? { ...note, refusal } : { doc: note.doc })
+      if (notes.get(id) !== note) return
+      notes.set(id, refusal.code ? { ...note, refusal } : { doc: note.doc })
       await notes.save()
       stream$.next('RESYNC')
     },
@@ -232,7 +233,7 @@ export function replicateRaftCluster({
     async discard(id) {
       const note = await refusedNote(id)
       if (!note) return
-      notes.all.set(id, { doc: note.doc })
+      notes.set(id, { doc: note.doc })
       await notes.save()
       stream$.next('RESYNC')
     },
@@ -286,9 +287,19 @@ function connect({ url, table, prefix, headers, send }) {
 
     /** Returns how far the feed has come without a change; nothing if there is one. */
     async wait(position, signal) {
-      const response = await feed(position, '20s', signal)
-      await response.body?.cancel()
-      return response.status === 204 ? Number(response.headers.get('Raft-Next')) : undefined
+      // A connection that died in silence would otherwise end all news.
+      const poll = new AbortController()
+      const abort = () => poll.abort()
+      const timer = setTimeout(abort, 30_000)
+      signal.addEventListener('abort', abort)
+      try {
+        const response = await feed(position, '20s', poll.signal)
+        await response.body?.cancel()
+        return response.status === 204 ? Number(response.headers.get('Raft-Next')) : undefined
+      } finally {
+        clearTimeout(timer)
+        signal.removeEventListener('abort', abort)
+      }
     },
 
     async read(id) {
@@ -307,33 +318,67 @@ function connect({ url, table, prefix, headers, send }) {
   }
 }
 
-/** A map that lies beside the replication's checkpoints, and is encrypted where the documents are. */
+/**
+ * A map that lies beside the replication's checkpoints, and is encrypted where the documents are. It is stored in
+ * pages, so that a long first push does not write all of it again for each batch.
+ */
 function openNotes(stateOf) {
-  const id = 'note|1'
-  const all = new Map()
-  let stored
+  const pages = []
+  const pageOf = new Map()
   let loading
   let saving = Promise.resolve()
+  const itemOf = at => `n${at.toString(36)}`
+  const get = id => pageOf.get(id)?.notes.get(id)
 
   async function load() {
-    [stored] = await stateOf().input.metaInstance.findDocumentsById([id], false)
-    for (const [key, note] of JSON.parse(stored?.docData.raftcluster ?? '[]')) all.set(key, note)
+    const found = []
+    for (let at = 0; at === found.length; at++) {
+      found.push(...await stateOf().input.metaInstance.findDocumentsById([`${itemOf(at)}|1`], false))
+    }
+    for (const stored of found) {
+      const page = { stored, notes: new Map(JSON.parse(stored.docData.raftcluster)) }
+      pages.push(page)
+      for (const id of page.notes.keys()) pageOf.set(id, page)
+    }
   }
 
   async function save() {
     const { input, events, checkpointKey } = stateOf()
-    const document = {
-      id, itemId: 'note', isCheckpoint: '1', docData: { raftcluster: JSON.stringify([...all]) },
-      _deleted: false, _attachments: {}, _meta: { lwt: now() }, _rev: createRevision(await checkpointKey, stored),
+    const key = await checkpointKey
+    for (const [at, page] of pages.entries()) {
+      if (!page.isChanged || events.canceled.getValue()) continue
+      const document = {
+        id: `${itemOf(at)}|1`, itemId: itemOf(at), isCheckpoint: '1',
+        docData: { raftcluster: JSON.stringify([...page.notes]) },
+        _deleted: false, _attachments: {}, _meta: { lwt: now() }, _rev: createRevision(key, page.stored),
+      }
+      page.isChanged = false
+      try {
+        const { error } = await input.metaInstance.bulkWrite([{ previous: page.stored, document }], 'raftcluster')
+        page.stored = error.length > 0 ? error[0].documentInDb ?? page.stored : document
+        if (error.length > 0) throw new Error(`the notes on pushed documents can't be stored: ${error[0].status}`)
+      } catch (failure) {
+        page.isChanged = true
+        throw failure
+      }
     }
-    if (events.canceled.getValue()) return
-    const { error: [failure] } = await input.metaInstance.bulkWrite([{ previous: stored, document }], 'raftcluster')
-    stored = failure ? failure.documentInDb ?? stored : document
-    if (failure) throw new Error(`the notes on pushed documents can't be stored: status ${failure.status}`)
   }
 
   return {
-    all,
+    get,
+    has: id => pageOf.has(id),
+    entries: () => [...pageOf.keys()].map(id => [id, get(id)]),
+    set(id, note) {
+      let page = pageOf.get(id) ?? pages.find(({ notes }) => notes.size < BATCH)
+      if (!page) pages.push(page = { notes: new Map() })
+      page.notes.set(id, note)
+      page.isChanged = true
+      pageOf.set(id, page)
+    },
+    delete(id) {
+      Object.assign(pageOf.get(id), { isChanged: true }).notes.delete(id)
+      pageOf.delete(id)
+    },
     load: () => loading ??= load().catch(failure => {
       loading = undefined
       throw failure

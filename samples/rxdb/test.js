@@ -20,11 +20,12 @@ async function request(method, path, body) {
 async function device(name, table = 'todos') {
   const database = await createRxDatabase({ name, storage: getRxStorageMemory(), multiInstance: false })
   const { todos } = await database.addCollections({ todos: { schema } })
-  const state = { todos, refused: [], losesAnswers: 0 }
+  const state = { todos, refused: [], targets: [], losesAnswers: 0 }
   const replicate = () => replicateRaftCluster({
     collection: todos, url, table, prefix: 'ada/', retryTime: 50,
     onRefused: (refusal, doc) => state.refused.push(`${refusal.code}:${doc.title}`),
     fetch: async (target, init) => {
+      state.targets.push(target)
       const answer = await fetch(target, init)
       if (init.method === 'POST' && state.losesAnswers-- > 0) throw new Error('the answer is lost')
       return answer
@@ -101,6 +102,25 @@ await (await laptop.todos.findOne('x').exec()).remove()
 await laptop.patch('y', { title: 'small', count: 1 })
 await allShow('a=jam! b=milk y=small', phone, laptop)
 assert.equal(laptop.refused.length, 2)
+
+// More documents than one page of notes get their defaults, and an idle device goes on behind a compaction.
+await request('PUT', '/v1/tables/many', { columns: [{ name: 'title', type: 'string', default: 'new' }] })
+const desk = await device('desk', 'many')
+const ids = Array.from({ length: 250 }, (_, at) => `${1000 + at}`)
+await desk.todos.bulkInsert(ids.map(id => ({ id })))
+await allShow(ids.map(id => `${id}=new`).join(' '), desk)
+await desk.replication.awaitInSync()
+const { revision: idle } = await request('PUT', '/v1/kv/idle', 1)
+const isBehind = target => new URL(target).searchParams.get('from') > idle
+while (!desk.targets.some(isBehind)) {
+  desk.replication.reSync()
+  await new Promise(resolve => setTimeout(resolve, 50))
+}
+await request('POST', '/v1/compact', { revision: idle })
+desk.targets.length = 0
+await request('PUT', '/v1/tables/many/rows/ada/9', {})
+await allShow([...ids, 9].map(id => `${id}=new`).join(' '), desk)
+assert.deepEqual(desk.targets.filter(target => target.includes('from=0')), [])
 
 // Rows show a column that was added while the device was away.
 await request('PUT', '/v1/tables/typed', { columns: [{ name: 'title', type: 'string' }] })
