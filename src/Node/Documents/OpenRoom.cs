@@ -1,4 +1,3 @@
-using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Changes;
 
 namespace RaftCluster.Node.Documents;
@@ -16,7 +15,7 @@ internal sealed class OpenRoom
     private readonly Lock _lock = new();
     private readonly Rooms _rooms;
     private readonly Room _room;
-    private readonly Reservation _memory;
+    private readonly RoomMemory _memory;
     private readonly long _term;
 
     /// <summary>Editors that wait until the room has all that was committed before they came.</summary>
@@ -31,11 +30,8 @@ internal sealed class OpenRoom
     public OpenRoom(Rooms rooms, DocumentName name, long term, string? owner)
     {
         (_rooms, Name, _term) = (rooms, name, term);
-        _memory = rooms.Budgets.DocumentRooms.Open(owner);
-        _room = new Room(
-            rooms.Meters,
-            foldsEarly: Random.Shared.Next(Folding.MostEarly + 1),
-            new RoomMemory(_memory, rooms.Budgets.EditorMessages));
+        _memory = new RoomMemory(rooms.Budgets.DocumentRooms.Open(owner), rooms.Budgets.EditorMessages);
+        _room = new Room(rooms.Meters, foldsEarly: Random.Shared.Next(Folding.MostEarly + 1), _memory);
     }
 
     public DocumentName Name { get; }
@@ -135,7 +131,7 @@ internal sealed class OpenRoom
         await _writing;
         lock (_lock)
         {
-            _memory.Dispose();
+            _memory.Release();
         }
     }
 

@@ -234,7 +234,7 @@ internal sealed class Room
     }
 
     private bool TryReserve(long more, Admission admission) =>
-        _memory.TryResize(_rows.Memory + _queue.Memory + _presence.Memory + more, admission);
+        _memory.TryResize(_rows.Memory + _queue.Memory + _presence.Memory + more, admission, _editors);
 
     private void Sync(Editor editor, ClockSet known)
     {

@@ -18,7 +18,7 @@ internal sealed class SharedMessage(Reservation reservation)
     }
 }
 
-/// <summary>A room's share of the node's memory. It counts against whoever opened the room.</summary>
+/// <summary>A room's share of the node's memory. It counts against whoever opened the room, or else a writer.</summary>
 /// <param name="state">For the outlines of its rows, its presence, and the updates that wait to be stored.</param>
 /// <param name="messages">The pool for what waits to be sent.</param>
 internal sealed class RoomMemory(Reservation state, MemoryBudget messages)
@@ -26,19 +26,45 @@ internal sealed class RoomMemory(Reservation state, MemoryBudget messages)
     /// <summary>Reservations grow in steps, because each change takes a lock of the whole node.</summary>
     private const int Step = 4 << 10;
 
+    private Reservation _state = state;
+
     public static RoomMemory Unlimited()
     {
         var all = new MemoryBudget("unlimited", long.MaxValue / 4);
         return new RoomMemory(all.Open(), all);
     }
 
-    public bool TryResize(long bytes, Admission admission) =>
-        state.TryResize((bytes + Step - 1) / Step * Step, admission);
+    /// <summary>Reserves bytes. A writer takes the room over from a token that has used up its share.</summary>
+    public bool TryResize(long bytes, Admission admission, List<Editor> editors)
+    {
+        var amount = (bytes + Step - 1) / Step * Step;
+        if (_state.TryResize(amount, admission))
+        {
+            return true;
+        }
+
+        var writers = editors.Where(static editor => editor.MayWrite).Select(static editor => editor.Owner);
+        foreach (var owner in writers.Distinct().Where(owner => owner != _state.Owner))
+        {
+            var moved = _state.Pool.Open(owner);
+            if (moved.TryResize(amount, admission))
+            {
+                _state.Dispose();
+                _state = moved;
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    /// <summary>Gives all back.</summary>
+    public void Release() => _state.Dispose();
 
     /// <returns>Null when there is no memory for the message.</returns>
     public SharedMessage? TryShare(byte[] message)
     {
-        var reservation = messages.Open(state.Owner);
+        var reservation = messages.Open(_state.Owner);
         return reservation.TryResize(message.Length, Admission.OrAlone) ? new SharedMessage(reservation) : null;
     }
 }

@@ -113,14 +113,29 @@ public sealed class RoomLimitTests : RoomTestBase
     {
         var pool = new MemoryBudget("rooms", 1 << 20);
         Room = new Room(new DocumentMeters(), memory: new RoomMemory(pool.Open("ada"), pool));
-        var (ada, bob) = (Join(), Join());
+        var ada = Join(new Editor(true, null, pool.Open("ada")));
+        var bob = Join(new Editor(true, null, pool.Open("bob")));
 
-        Edit(ada, Updates.Of([], [.. Enumerable.Range(0, 20_000).Select(at => new ClockRange(1, 2 * at, (2 * at) + 1))]));
+        Edit(ada, Updates.Of([], Enumerable.Range(0, 20_000).Select(at => new ClockRange(1, 2 * at, (2 * at) + 1))));
         Edit(bob, Updates.Insert(2, 0));
 
         Assert.Equal((true, false), (ada.IsClosed, bob.IsClosed));
         Assert.Equal(Closing.Busy, await ada.Closed);
         Assert.Single(Rows);
+    }
+
+    [Fact]
+    public void Writer_goes_on_in_a_room_of_a_reader_that_has_used_up_its_share()
+    {
+        var pool = new MemoryBudget("rooms", 1 << 20);
+        using var elsewhere = pool.TryReserve(1 << 19, "guest");
+        Room = new Room(new DocumentMeters(), memory: new RoomMemory(pool.Open("guest"), pool));
+        var writer = Join(new Editor(true, null, pool.Open("ada")));
+
+        Type(writer, 100);
+
+        Assert.NotNull(elsewhere);
+        Assert.Equal((false, 100), (writer.IsClosed, Rows.Count));
     }
 
     [Fact]

@@ -72,7 +72,7 @@ internal static class OpenDocument
         if (file is null)
         {
             await call.RefuseAsync(
-                new Problem(ProblemCode.Overloaded, "this node has no more sockets to the leader") { Retryable = true });
+                new Problem(ProblemCode.Overloaded, "this node has no free socket to the leader") { Retryable = true });
             return;
         }
 
