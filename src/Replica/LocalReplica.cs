@@ -75,18 +75,13 @@ public sealed class LocalReplica : IAsyncDisposable
             throw new ArgumentException("A write names each row once.", nameof(changes));
         }
 
-        var rows = all.Count <= Outbox.MostRows ? ReplicaChange.ToJson(all) : null;
-        if (rows is not { Length: <= Outbox.LongestWrite })
-        {
-            throw new ArgumentException(
-                "A write has at most 1,000 rows and 4 MiB, bases included. Nothing was stored.", nameof(changes));
-        }
-
         if (all.Count > 0)
         {
-            await _store.WriteAsync(() => _store.Outbox.Add(all, rows, _wins), cancellation).ConfigureAwait(false);
+            await _store.WriteAsync(() => Add(all), () => all.ForEach(NoteWritten), cancellation).ConfigureAwait(false);
             _sync.WakeUploads();
         }
+
+        static void NoteWritten(ReplicaChange change) => change.Earlier?.Add(change);
     }
 
     /// <summary>
@@ -121,6 +116,26 @@ public sealed class LocalReplica : IAsyncDisposable
 
     internal Task DiscardAsync(long write, CancellationToken cancellation) =>
         _store.WriteAsync(() => _store.Outbox.Discard(write), cancellation);
+
+    /// <returns>Whether there was anything to store.</returns>
+    private bool Add(List<ReplicaChange> changes)
+    {
+        var all = changes.ConvertAll(one => one.Earlier?.Rebase(one, _store.Rows.ShapeOf(one.Table)) ?? one);
+        all.RemoveAll(static change => change.IsEmpty);
+        var rows = all.Count <= Outbox.MostRows ? ReplicaChange.ToJson(all) : null;
+        if (rows is not { Length: <= Outbox.LongestWrite })
+        {
+            throw new ArgumentException(
+                "A write has at most 1,000 rows and 4 MiB, bases included. Nothing was stored.", nameof(changes));
+        }
+
+        if (all.Count > 0)
+        {
+            _store.Outbox.Add(all, rows, _wins);
+        }
+
+        return all.Count > 0;
+    }
 
     private void Tell(IReadOnlyList<ReplicaKey> keys)
     {

@@ -7,8 +7,19 @@ internal sealed record Refusal(string Code, string? Detail, ReplicaKey? Row, IRe
 {
     public const string OutOfStepCode = "out-of-step";
 
-    public static Refusal OutOfStep { get; } =
-        new(OutOfStepCode, "the cluster was restored, or the device's file was copied", null, []);
+    private const string UndoneDetail = "the cluster was restored to a time before this write";
+
+    public static Refusal Undone { get; } = new(OutOfStepCode, UndoneDetail, null, []);
+
+    public static Refusal Uncertain { get; } = new(
+        OutOfStepCode,
+        "the cluster may have this write: it was restored, is another site or has forgotten the device, or the "
+        + "device's file was copied",
+        null,
+        []);
+
+    /// <summary>Files of release 0.3.0 have one text for both cases, which counts as uncertain.</summary>
+    public bool MayBeApplied => Code == OutOfStepCode && Detail != UndoneDetail;
 
     public static Refusal Read(JsonElement json) => new(
         TextOf(json, "code")!,

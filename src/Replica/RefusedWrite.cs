@@ -23,6 +23,7 @@ public sealed class RefusedWrite
     internal RefusedWrite(LocalReplica replica, long write, Refusal refusal, List<ReplicaChange> changes)
     {
         (_replica, _write, Code, Detail) = (replica, write, refusal.Code, refusal.Detail);
+        MayBeApplied = refusal.MayBeApplied;
         Rows = changes.ConvertAll(change => new RefusedRow(
             change.Table,
             change.Key,
@@ -33,10 +34,15 @@ public sealed class RefusedWrite
 
     /// <summary>
     /// Why: <c>conflict</c>, <c>malformed</c>, <c>forbidden</c>, <c>table-absent</c>, <c>too-large</c>, <c>fenced</c>,
-    /// <c>not-home</c>, <c>conflict-open</c> or <c>out-of-step</c>. With the last one, a copy of the device's file
-    /// may have applied the write.
+    /// <c>not-home</c>, <c>conflict-open</c> or <c>out-of-step</c>.
     /// </summary>
     public string Code { get; }
+
+    /// <summary>
+    /// Whether the device can't know that the cluster lacks the write. A retry may then add to a sum twice, so look at
+    /// the rows first. This happens only with <c>out-of-step</c>.
+    /// </summary>
+    public bool MayBeApplied { get; }
 
     /// <summary>Why, in a sentence; null if the code says all.</summary>
     public string? Detail { get; }

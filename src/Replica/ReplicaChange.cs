@@ -29,6 +29,9 @@ public sealed class ReplicaChange
     /// <summary>What the app made of it; null for a delete.</summary>
     internal byte[]? Value { get; }
 
+    /// <summary>The earlier writes from the row that is its base; null for an insert.</summary>
+    internal WrittenColumns? Earlier { get; init; }
+
     /// <summary>Whether it is a patch that changes no column.</summary>
     internal bool IsEmpty => Base is not null && Value is not null && Base.AsSpan().SequenceEqual(Value);
 

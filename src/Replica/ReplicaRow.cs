@@ -4,6 +4,8 @@ namespace RaftCluster.Replica;
 /// <typeparam name="T">The app's type of the table's rows.</typeparam>
 public sealed class ReplicaRow<T>
 {
+    private WrittenColumns? _written;
+
     internal ReplicaRow(string table, string key, T value, bool isPending, byte[] json) =>
         (Table, Key, Value, IsPending, Json) = (table, key, value, isPending, json);
 
@@ -17,6 +19,8 @@ public sealed class ReplicaRow<T>
     public bool IsPending { get; }
 
     internal string Table { get; }
+
+    internal WrittenColumns Written => LazyInitializer.EnsureInitialized(ref _written);
 
     /// <summary>All columns, also those that the app's type does not know.</summary>
     internal byte[] Json { get; }

@@ -94,11 +94,15 @@ public sealed class ReplicaTable<T>
         // The cluster compares a plain column with its base, which must therefore keep the cluster's spelling.
         var shape = _store.Rows.ShapeOf(Name);
         var seen = new RowJson(stored).Take(changed.Where(column => shape?.IsMerged(column) == true), before);
-        return new ReplicaChange(Name, read.Key, seen.ToBytes(), seen.Take(changed, after).ToBytes());
+        return new ReplicaChange(Name, read.Key, seen.ToBytes(), seen.Take(changed, after).ToBytes())
+        {
+            Earlier = read.Written,
+        };
     }
 
     /// <summary>What <see cref="DeleteAsync"/> does, as a part of a write.</summary>
-    public ReplicaChange Delete(ReplicaRow<T> read) => new(Name, Own(read).Key, read.Json, null);
+    public ReplicaChange Delete(ReplicaRow<T> read) =>
+        new(Name, Own(read).Key, read.Json, null) { Earlier = read.Written };
 
     private ReplicaRow<T> Own(ReplicaRow<T> read)
     {

@@ -39,10 +39,28 @@ internal sealed class TableShape
 
     public string Text { get; }
 
+    /// <summary>
+    /// The text of a definition's shape. It has the definition's revision, because equal columns may show old rows
+    /// differently: a column that was dropped and added again has other values in them.
+    /// </summary>
+    public static string TextOf(JsonElement definition, long? revision)
+    {
+        if (!definition.TryGetProperty("columns", out var columns))
+        {
+            return Free;
+        }
+
+        // The revision is a member of the first column, where release 0.3.0 passes over it.
+        var text = columns.GetRawText();
+        return revision is not null && text.StartsWith("[{", StringComparison.Ordinal)
+            ? FormattableString.Invariant($"[{{\"definedAt\":{revision},{text[2..]}")
+            : text;
+    }
+
     /// <summary>Whether the cluster merges a column's changes, and does not compare its values.</summary>
     public bool IsMerged(string column) => _columns?.GetValueOrDefault(column)?.IsMerged == true;
 
-    /// <summary>Shows a row of the feed, which has rows as they are stored.</summary>
+    /// <summary>Shows a row of the feed, in which older nodes send rows as they are stored.</summary>
     /// <param name="stored">The row.</param>
     /// <param name="shown">Finds the row that was shown so far. It has what older rows show in younger columns.</param>
     /// <param name="isStrange">Whether the row suggests that the definition has changed.</param>

@@ -80,6 +80,9 @@ internal sealed class Wire(RestorableNode node) : HttpMessageHandler
     /// <summary>A proxy on the way answers 413 to longer bodies.</summary>
     public int LongestBody { get; set; } = int.MaxValue;
 
+    /// <summary>The connection breaks in a request or a response that is longer.</summary>
+    public int LongestTransfer { get; set; } = int.MaxValue;
+
     /// <summary>The uploads that were lost on their way, and may still arrive.</summary>
     public ConcurrentQueue<(byte[] Body, string[] Headers)> Late { get; } = new();
 
@@ -102,12 +105,23 @@ internal sealed class Wire(RestorableNode node) : HttpMessageHandler
             throw new LinkDownException();
         }
 
+        if (body?.Length > LongestTransfer)
+        {
+            Late.Enqueue((body, headers));
+            throw new LinkDownException();
+        }
+
         if (body?.Length > LongestBody)
         {
             return new HttpResponseMessage(HttpStatusCode.RequestEntityTooLarge);
         }
 
         var answer = await node.SendAsync(request.Method.Method, target, body, headers).WaitAsync(cancellationToken);
+        if (answer.Bytes.Length > LongestTransfer)
+        {
+            throw new LinkDownException();
+        }
+
         Seen.Enqueue((target, answer.Bytes.Length));
         if (body is not null && link == Link.LosesUploadAnswers)
         {

@@ -76,9 +76,13 @@ internal sealed class DeviceStore : IAsyncDisposable
         }
     }
 
-    public async Task<T> WriteAsync<T>(Func<T> write, CancellationToken cancellation)
+    public Task<T> WriteAsync<T>(Func<T> write, CancellationToken cancellation) =>
+        WriteAsync(write, null, cancellation);
+
+    /// <summary>Writes, and in the same turn does something more if that was committed.</summary>
+    public async Task<T> WriteAsync<T>(Func<T> write, Action? committed, CancellationToken cancellation)
     {
-        var (result, touched) = await ReadAsync(() => Commit(write), cancellation).ConfigureAwait(false);
+        var (result, touched) = await ReadAsync(() => Commit(write, committed), cancellation).ConfigureAwait(false);
         if (touched.Length > 0)
         {
             Changed?.Invoke(touched);
@@ -133,12 +137,13 @@ internal sealed class DeviceStore : IAsyncDisposable
         }
     }
 
-    private (T Result, ReplicaKey[] Touched) Commit<T>(Func<T> write)
+    private (T Result, ReplicaKey[] Touched) Commit<T>(Func<T> write, Action? committed)
     {
         try
         {
             var result = _file.InTransaction(write);
             Outbox.Publish();
+            committed?.Invoke();
             return (result, [.. _file.Touched]);
         }
         catch

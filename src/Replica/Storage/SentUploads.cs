@@ -1,9 +1,4 @@
-using System.Security.Cryptography;
-
 namespace RaftCluster.Replica.Storage;
-
-/// <summary>An upload whose bytes are stored, and are sent until they have an answer.</summary>
-internal sealed record OpenUpload(long Seq, long Number, byte[] Body);
 
 /// <summary>The last upload that a cluster has of a device id.</summary>
 /// <param name="Number">Its number; 0 for none.</param>
@@ -20,10 +15,19 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
         [.. file.Query("SELECT DISTINCT device FROM uploads").Select(static row => row.GetString(0))];
 
     /// <summary>The upload that lacks an answer, or else a new one; null if no write is pending.</summary>
-    public OpenUpload? Next(int mostWrites) =>
-        file.Query("SELECT seq, number, body FROM uploads WHERE answered IS NULL")
-            .Select(static row => new OpenUpload(row.GetInt64(0), row.GetInt64(1), (byte[])row[2])).FirstOrDefault()
-        ?? Pack(mostWrites);
+    public OpenUpload? Next(int mostWrites, int mostBytes) => FindOpen() ?? Pack(mostWrites, mostBytes);
+
+    /// <summary>The cluster has applied an upload's cancellation, so its writes can be packed anew.</summary>
+    public void NoteCancelled(OpenUpload upload, DateTimeOffset now)
+    {
+        file.Run("UPDATE writes SET upload = NULL WHERE state = 0 AND upload = $1", upload.Seq);
+        file.Run(
+            "UPDATE uploads SET answered = $2, body = NULL, hash = $3 WHERE seq = $1",
+            upload.Seq,
+            now.ToUnixTimeSeconds(),
+            OpenUpload.HashOf(upload.Cancellation));
+        device.NoteAnswered(upload.Number);
+    }
 
     public void NoteAnswer(OpenUpload upload, long revision, Dictionary<string, Refusal> refused, DateTimeOffset now)
     {
@@ -63,17 +67,25 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
     /// <summary>
     /// Gives up an id that is out of step. Another copy of the file may have sent the pending writes.
     /// </summary>
-    public void Abandon()
+    /// <param name="mayBeApplied">Whether the cluster may have them.</param>
+    public void Abandon(bool mayBeApplied)
     {
-        RefuseOutOfStep(file.Query("SELECT seq FROM writes WHERE state = 0").Select(static row => row.GetInt64(0)));
+        RefuseOutOfStep(
+            file.Query("SELECT seq FROM writes WHERE state = 0").Select(static row => row.GetInt64(0)), mayBeApplied);
         file.Run("DELETE FROM uploads WHERE answered IS NULL");
         device.TakeNewId();
     }
 
     /// <summary>Refuses the writes that a new history lacks.</summary>
     /// <param name="known">What that history has of each id.</param>
-    public void Reconcile(Dictionary<string, LastUpload> known)
+    /// <param name="now">The time.</param>
+    public void Reconcile(Dictionary<string, LastUpload> known, DateTimeOffset now)
     {
+        if (FindOpen() is { } open && open.WasCancelled(known.GetValueOrDefault(open.Device)))
+        {
+            NoteCancelled(open, now);
+        }
+
         foreach (var (id, last) in known)
         {
             // After another copy's upload, nothing tells which of the earlier ones were this file's.
@@ -82,61 +94,54 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
                 last.Hash) is 1L;
             var certain = isOwn ? last.Number : 0;
             const string Lost = "FROM uploads WHERE device = $1 AND number > $2 AND answered IS NOT NULL";
-            RefuseOutOfStep(file
+            var lost = file
                 .Query($"SELECT seq FROM writes WHERE state = 1 AND upload IN (SELECT seq {Lost})", id, certain)
-                .Select(static row => row.GetInt64(0)));
+                .Select(static row => row.GetInt64(0));
+
+            // A cluster that knows nothing of the id may be another site, which has the writes from this one.
+            RefuseOutOfStep(lost, mayBeApplied: !isOwn);
             file.Run($"DELETE {Lost}", id, certain);
             if (id == device.Id && (certain != last.Number || certain < device.Number))
             {
-                Abandon();
+                Abandon(mayBeApplied: !isOwn);
             }
         }
 
         device.NoteChecked();
     }
 
-    private static byte[] BodyOf(string id, long number, List<PendingWrite> writes) => RowJson.Write(json =>
-    {
-        json.WriteStartObject();
-        json.WriteString("device", id);
-        json.WriteNumber("number", number);
-        json.WriteStartArray("writes");
-        foreach (var write in writes)
-        {
-            json.WriteStartObject();
-            json.WriteString("id", write.Id);
-            json.WriteBoolean("wins", write.Wins);
-            json.WritePropertyName("rows");
-            json.WriteRawValue(write.Rows, skipInputValidation: true);
-            json.WriteEndObject();
-        }
+    private OpenUpload? FindOpen() => file
+        .Query("""
+            SELECT seq, device, number, (SELECT count(*) FROM writes WHERE state = 0 AND upload = u.seq), body
+            FROM uploads u WHERE answered IS NULL
+            """)
+        .Select(static row =>
+            new OpenUpload(row.GetInt64(0), row.GetString(1), row.GetInt64(2), row.GetInt32(3), (byte[])row[4]))
+        .FirstOrDefault();
 
-        json.WriteEndArray();
-        json.WriteEndObject();
-    });
-
-    private OpenUpload? Pack(int mostWrites)
+    private OpenUpload? Pack(int mostWrites, int mostBytes)
     {
+        // The first write goes however long it is: a write is applied whole.
         var (rows, bytes) = (0, (long)Outbox.Envelope);
-        var writes = outbox.Unsent().Take(mostWrites).TakeWhile(write =>
+        var writes = outbox.Unsent().Take(mostWrites).TakeWhile((write, at) =>
             (rows += write.Count) <= Outbox.MostRows
-            && (bytes += Outbox.Envelope + write.Rows.Length) <= Outbox.LongestUpload).ToList();
+            && ((bytes += Outbox.Envelope + write.Rows.Length) <= mostBytes || at == 0)).ToList();
         if (writes.Count == 0)
         {
             return null;
         }
 
         var number = device.Number + 1;
-        var body = BodyOf(device.Id, number, writes);
+        var body = OpenUpload.BodyOf(device.Id, number, writes);
         var upload = (long)file.Value(
             "INSERT INTO uploads(device, number, hash, body) VALUES ($1, $2, $3, $4) RETURNING seq",
             device.Id,
             number,
-            Convert.ToHexStringLower(SHA256.HashData(body), 0, 16),
+            OpenUpload.HashOf(body),
             body)!;
         file.Run(
             "UPDATE writes SET upload = $1 WHERE state = 0 AND upload IS NULL AND seq <= $2", upload, writes[^1].Seq);
-        return new OpenUpload(upload, number, body);
+        return new OpenUpload(upload, device.Id, number, writes.Count, body);
     }
 
     private List<(long Seq, string Id)> WritesOf(OpenUpload upload) =>
@@ -145,6 +150,6 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
             .Select(static row => (row.GetInt64(0), row.GetString(1))),
     ];
 
-    private void RefuseOutOfStep(IEnumerable<long> writes) =>
-        outbox.Refuse([.. writes.Select(static write => (write, Refusal.OutOfStep))]);
+    private void RefuseOutOfStep(IEnumerable<long> writes, bool mayBeApplied) =>
+        outbox.Refuse([.. writes.Select(write => (write, mayBeApplied ? Refusal.Uncertain : Refusal.Undone))]);
 }

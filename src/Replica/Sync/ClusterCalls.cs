@@ -9,7 +9,7 @@ namespace RaftCluster.Replica.Sync;
 
 /// <summary>
 /// The requests of a replica. Each names the history that the device follows, so a restored cluster refuses it.
-/// The client tries other nodes within its patience.
+/// The client tries other nodes within its patience, which ends no transfer whose bytes still flow.
 /// </summary>
 internal sealed class ClusterCalls(RaftClusterClient client)
 {
@@ -26,32 +26,24 @@ internal sealed class ClusterCalls(RaftClusterClient client)
         var revision = answer.Headers.Revision ?? throw Requests.Malformed("Raft-Revision");
         var columns = answer.Status == HttpStatusCode.NotFound
             ? TableShape.Absent
-            : Read(answer,
-                static json => json.TryGetProperty("columns", out var all) ? all.GetRawText() : TableShape.Free);
+            : Read(answer, json => TableShape.TextOf(json, answer.Headers.ETag));
         return (columns, revision, HistoryOf(answer));
     }
 
     /// <summary>Reads a page of rows as they were at a revision.</summary>
-    public async Task<(List<SentRow> Rows, string? Next)> ListAsync(
+    /// <returns>The rows, where the next page begins, and the response's length.</returns>
+    /// <exception cref="AnswerTooLongException">The page has several rows, and is too long to be read.</exception>
+    public async Task<(List<SentRow> Rows, string? Next, int Bytes)> ListAsync(
         Listing listing, RangeQuery query, string? after, CancellationToken cancellation)
     {
-        while (true)
+        var target = RangeTarget.Page($"{PathOf(listing.Table)}/rows", query, after, listing.Revision);
+        var call = Get("replica.list", target, listing.History) with
         {
-            var target = RangeTarget.Page(
-                $"{PathOf(listing.Table)}/rows", query with { PageSize = listing.Sizes.Next }, after, listing.Revision);
-            try
-            {
-                var call = Get("replica.list", target, listing.History) with { LongestAnswer = listing.Sizes.Longest };
-                var answer = await client.SendForReplicaAsync(call, cancellation);
-                var (rows, next) = Read(answer, json => PageOf(json, query.KeysOnly));
-                listing.Sizes.Took(rows.Count, answer.Body.Length);
-                return (rows, next);
-            }
-            catch (AnswerTooLongException)
-            {
-                listing.Sizes.WasTooLong();
-            }
-        }
+            LongestAnswer = query.PageSize > 1 ? PageSizes.LongestAnswer : null,
+        };
+        var answer = await client.SendForReplicaAsync(call, cancellation);
+        var (rows, next) = Read(answer, json => PageOf(json, query.KeysOnly));
+        return (rows, next, answer.Body.Length);
     }
 
     /// <summary>
@@ -108,8 +100,13 @@ internal sealed class ClusterCalls(RaftClusterClient client)
 
     private static string PathOf(string table) => $"/v1/tables/{KeyPath.Encode(table)}";
 
-    private static Call Get(string name, string target, string? history) =>
-        new(HttpMethod.Get, target) { Name = name, Session = history, PrefersLeader = true };
+    private static Call Get(string name, string target, string? history) => new(HttpMethod.Get, target)
+    {
+        Name = name,
+        Session = history,
+        PrefersLeader = true,
+        OutlastsPatience = true,
+    };
 
     private static string HistoryOf(Attempt.Answered answer) =>
         answer.Headers.Session ?? throw Requests.Malformed("Raft-Session");
@@ -167,6 +164,7 @@ internal sealed class ClusterCalls(RaftClusterClient client)
                 PrefersLeader = true,
                 AdvancesSession = true,
                 IsRepeatable = true,
+                OutlastsPatience = true,
             },
             cancellation);
 }

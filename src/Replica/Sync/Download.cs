@@ -1,3 +1,4 @@
+using Microsoft.Data.Sqlite;
 using RaftCluster.Client;
 using RaftCluster.Replica.Storage;
 
@@ -11,7 +12,14 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
     /// <summary>How often one call begins anew because a history or a revision is gone.</summary>
     private const int MostRestarts = 5;
 
+    /// <summary>A batch of the feed can't be made smaller. After so many broken ones, the rows are listed.</summary>
+    private const int MaximumBrokenBatches = 2;
+
     private readonly SemaphoreSlim _turn = new(1);
+
+    /// <summary>The listing that a failure has interrupted; null for none.</summary>
+    private Listing? _listing;
+    private int _brokenBatches;
 
     private long? Next => store.Rows.StateOf(scope).Next;
 
@@ -34,6 +42,7 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
                 catch (RaftClusterException refused) when (refused.Code == "compacted" && restarts++ < MostRestarts)
                 {
                     // The rows are listed at a newer revision.
+                    _listing = null;
                 }
                 catch (RaftClusterException refused)
                     when (history is not null && ClusterCalls.IsOfOtherHistory(refused) && restarts++ < MostRestarts)
@@ -74,15 +83,24 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
             return false;
         }
 
-        // Other columns change what every row shows, and the feed says nothing of that.
-        if (store.Rows.StateOf(scope) is var state && (state.Next is null || state.Shape?.Text != columns))
+        if (_listing is not null
+            && (_listing.History != history || _listing.Columns != columns || Next > _listing.Revision + 1))
         {
-            await new Listing(store, cluster, scope, history, revision).RunAsync(columns, cancellation);
+            _listing = null;
+        }
+
+        // Other columns change what every row shows, and the feed says nothing of that.
+        var state = store.Rows.StateOf(scope);
+        if (state.Next is null || state.Shape?.Text != columns)
+        {
+            _listing ??= new Listing(store, cluster, scope, history, revision, columns);
+            await _listing.RunAsync(cancellation);
+            _listing = null;
         }
 
         while (Next is { } from && from <= revision)
         {
-            await PullAsync(history, from, TimeSpan.Zero, cancellation);
+            await CatchUpByFeedAsync(history, from, cancellation);
             if (Next == from)
             {
                 // The node lags. The next linearizable read waits for it, or fails.
@@ -91,6 +109,26 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
         }
 
         return await store.ReadAsync(() => store.Device.History == history && Next > revision, cancellation);
+    }
+
+    /// <summary>Reads a batch. The cluster has just responded, so a failure is likely due to its length.</summary>
+    private async Task CatchUpByFeedAsync(string history, long from, CancellationToken cancellation)
+    {
+        try
+        {
+            await PullAsync(history, from, TimeSpan.Zero, cancellation);
+            _brokenBatches = 0;
+        }
+        catch (Exception failure) when (failure is not SqliteException && PieceSize.IsBrokenTransfer(failure))
+        {
+            if (++_brokenBatches >= MaximumBrokenBatches)
+            {
+                _brokenBatches = 0;
+                await store.WriteInAsync(history, () => store.Rows.LoseCursor(scope, from), cancellation);
+            }
+
+            throw;
+        }
     }
 
     /// <returns>Whether a row suggests that the table's definition has changed.</returns>

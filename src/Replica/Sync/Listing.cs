@@ -3,11 +3,38 @@ using RaftCluster.Replica.Storage;
 
 namespace RaftCluster.Replica.Sync;
 
-/// <summary>Reads a scope's rows as they are at one revision, and sets them aside until all are there.</summary>
-internal sealed class Listing(DeviceStore store, ClusterCalls cluster, Scope scope, string history, long revision)
+/// <summary>
+/// Reads a scope's rows as they are at one revision, and sets them aside until all are there. After a failure it goes
+/// on behind the last page that arrived, in smaller pages.
+/// </summary>
+/// <param name="store">The device's store.</param>
+/// <param name="cluster">The cluster.</param>
+/// <param name="scope">The scope.</param>
+/// <param name="history">The history of the revision.</param>
+/// <param name="revision">The revision.</param>
+/// <param name="columns">The table's columns at the revision.</param>
+internal sealed class Listing(
+    DeviceStore store, ClusterCalls cluster, Scope scope, string history, long revision, string columns)
 {
     /// <summary>Rows that differ are fetched by one request if fewer than so many good ones lie between them.</summary>
     private const int LongestGap = 32;
+
+    private const int FirstPageRows = 256;
+    private const int MaximumPageRows = 100_000;
+
+    private readonly PieceSize _size = new(1 << 20);
+
+    /// <summary>The ranges whose rows are still to be fetched, in order.</summary>
+    private readonly LinkedList<RangeQuery> _ranges = [];
+
+    private bool _hasBegun;
+
+    /// <summary>Where the first range goes on; null at its beginning.</summary>
+    private string? _after;
+    private int _pageRows = FirstPageRows;
+
+    /// <summary>How many good rows the listing of keys has had since the last one that differs.</summary>
+    private int _gap = LongestGap;
 
     public string Table => scope.Table;
 
@@ -15,26 +42,25 @@ internal sealed class Listing(DeviceStore store, ClusterCalls cluster, Scope sco
 
     public long Revision => revision;
 
-    /// <summary>Keeps pages short in bytes, whatever the rows' length.</summary>
-    public PageSizes Sizes { get; private set; } = new(null);
+    public string Columns => columns;
 
-    private RangeQuery All => new() { Prefix = scope.Prefix.Length > 0 ? scope.Prefix : null };
-
-    /// <summary>Replaces the scope's rows.</summary>
-    /// <param name="columns">The table's columns at the revision.</param>
+    /// <summary>Replaces the scope's rows, or goes on with that.</summary>
     /// <param name="cancellation">Gives up; the rows stay as they were.</param>
-    public async Task RunAsync(string columns, CancellationToken cancellation)
+    public async Task RunAsync(CancellationToken cancellation)
     {
-        var compares = await store.WriteAsync(
-            () =>
-            {
-                store.Rows.ClearListing(scope);
-                return store.Rows.StateOf(scope).Shape?.Text == columns && store.Rows.HasRevisions(scope);
-            },
-            cancellation);
-        if (columns != TableShape.Absent)
+        if (!_hasBegun)
         {
-            await (compares ? CompareAsync(cancellation) : FetchAsync(All, cancellation));
+            await BeginAsync(cancellation);
+        }
+
+        while (_ranges.First?.Value is { } range)
+        {
+            await FetchAsync(range, cancellation);
+            _ranges.RemoveFirst();
+            if (range.KeysOnly)
+            {
+                _pageRows = Math.Min(_pageRows, FirstPageRows);
+            }
         }
 
         await store.WriteInAsync(
@@ -47,63 +73,38 @@ internal sealed class Listing(DeviceStore store, ClusterCalls cluster, Scope sco
             cancellation);
     }
 
-    /// <summary>Lists keys with their revisions, and fetches the rows that differ.</summary>
-    private async Task CompareAsync(CancellationToken cancellation)
+    /// <summary>A device that has rows lists only keys and revisions, and fetches the rows that differ.</summary>
+    private async Task BeginAsync(CancellationToken cancellation)
     {
-        var runs = new List<(string First, string Last)>();
-        var gap = LongestGap;
-        await ListAsync(All with { KeysOnly = true }, Note, cancellation);
-        Sizes = new PageSizes(null);
-        foreach (var (first, last) in runs)
+        var compares = await store.WriteAsync(
+            () =>
+            {
+                store.Rows.ClearListing(scope);
+                return store.Rows.StateOf(scope).Shape?.Text == columns && store.Rows.HasRevisions(scope);
+            },
+            cancellation);
+        if (columns != TableShape.Absent)
         {
-            // No key has a NUL, so this is the first one that can follow the last.
-            await FetchAsync(new RangeQuery { Start = first, End = $"{last}\u0001" }, cancellation);
+            var prefix = scope.Prefix.Length > 0 ? scope.Prefix : null;
+            _ranges.AddLast(new RangeQuery { Prefix = prefix, KeysOnly = compares });
         }
 
-        void Note(SentRow row)
-        {
-            if (store.Rows.Has(scope.Table, row))
-            {
-                gap++;
-                return;
-            }
-
-            if (gap < LongestGap)
-            {
-                runs[^1] = (runs[^1].First, row.Key);
-            }
-            else
-            {
-                runs.Add((row.Key, row.Key));
-            }
-
-            gap = 0;
-        }
+        _hasBegun = true;
     }
 
-    private Task FetchAsync(RangeQuery query, CancellationToken cancellation) => ListAsync(query, null, cancellation);
-
-    private async Task ListAsync(RangeQuery query, Action<SentRow>? note, CancellationToken cancellation)
+    private async Task FetchAsync(RangeQuery range, CancellationToken cancellation)
     {
-        var (staged, after) = (Task.CompletedTask, (string?)null);
+        var staged = Task.CompletedTask;
         try
         {
+            var after = _after;
             do
             {
-                (var rows, after) = await cluster.ListAsync(this, query, after, cancellation);
+                (var rows, after) = await ReadPageAsync(range, after, cancellation);
 
                 // One page is stored while the next one comes.
                 await staged;
-                staged = store.WriteAsync(
-                    () =>
-                    {
-                        store.Rows.Stage(scope, rows);
-                        if (note is not null)
-                        {
-                            rows.ForEach(note);
-                        }
-                    },
-                    cancellation);
+                staged = StageAsync(rows, range.KeysOnly, after, cancellation);
             }
             while (after is not null);
         }
@@ -111,5 +112,71 @@ internal sealed class Listing(DeviceStore store, ClusterCalls cluster, Scope sco
         {
             await staged;
         }
+    }
+
+    private async Task<(List<SentRow> Rows, string? Next)> ReadPageAsync(
+        RangeQuery range, string? after, CancellationToken cancellation)
+    {
+        while (true)
+        {
+            try
+            {
+                var (rows, next, bytes) =
+                    await cluster.ListAsync(this, range with { PageSize = _pageRows }, after, cancellation);
+                _size.Grow();
+                var fitting = (long)_size.Bytes * Math.Max(1, rows.Count) / Math.Max(1, bytes);
+                _pageRows = (int)Math.Clamp(fitting, 1, Math.Min(MaximumPageRows, 8L * _pageRows));
+                return (rows, next);
+            }
+            catch (AnswerTooLongException)
+            {
+                _pageRows = Math.Max(1, _pageRows / 16);
+            }
+            catch (Exception failure) when (PieceSize.IsBrokenTransfer(failure))
+            {
+                _size.Shrink(_size.Bytes);
+                _pageRows = Math.Max(1, _pageRows / 4);
+                throw;
+            }
+        }
+    }
+
+    private async Task StageAsync(List<SentRow> rows, bool areKeys, string? next, CancellationToken cancellation)
+    {
+        var isGood = await store.WriteAsync(
+            () =>
+            {
+                store.Rows.Stage(scope, rows);
+                return areKeys ? rows.ConvertAll(row => store.Rows.Has(scope.Table, row)) : [];
+            },
+            cancellation);
+        for (var at = 0; at < isGood.Count; at++)
+        {
+            Compare(rows[at].Key, isGood[at]);
+        }
+
+        _after = next;
+    }
+
+    private void Compare(string key, bool isGood)
+    {
+        if (isGood)
+        {
+            _gap++;
+            return;
+        }
+
+        // No key has a NUL, so this is the first one that can follow.
+        var end = $"{key}\u0001";
+        if (_gap < LongestGap)
+        {
+            _ranges.Last!.Value = _ranges.Last.Value with { End = end };
+        }
+        else
+        {
+            _ranges.AddLast(new RangeQuery { Start = key, End = end });
+        }
+
+        _gap = 0;
     }
 }

@@ -12,6 +12,7 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
     private const int MostHistories = 5;
 
     private readonly SemaphoreSlim _turn = new(1);
+    private readonly PieceSize _size = new(Outbox.LongestUpload);
     private int _mostWrites = Outbox.MostRows;
 
     /// <summary>Has all writes so far applied or refused, and finds out which ones a new history lacks.</summary>
@@ -73,12 +74,19 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
             known[id] = await cluster.ReadLastUploadAsync(id, history, cancellation);
         }
 
-        await store.WriteInAsync(history, () => store.Uploads.Reconcile(known), cancellation);
+        await store.WriteInAsync(history, () => store.Uploads.Reconcile(known, time.GetUtcNow()), cancellation);
     }
 
     private async Task SendAsync(string history, CancellationToken cancellation)
     {
-        if (await store.WriteAsync(() => store.Uploads.Next(_mostWrites), cancellation) is not { } upload)
+        if (await store.WriteAsync(() => store.Uploads.Next(_mostWrites, _size.Bytes), cancellation)
+            is not { } upload)
+        {
+            return;
+        }
+
+        var isTooLong = upload.Writes > 1 && upload.Body.Length > _size.Bytes;
+        if (isTooLong && await TryCancelAsync(upload, history, cancellation))
         {
             return;
         }
@@ -89,10 +97,14 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
             var (revision, refused) = await cluster.UploadAsync(upload.Body, history, cancellation);
             conclude = () => store.Uploads.NoteAnswer(upload, revision, refused, time.GetUtcNow());
             _mostWrites = Math.Min(Outbox.MostRows, _mostWrites + 1 + (_mostWrites / 2));
+            _size.Grow();
         }
         catch (RaftClusterException failed) when (failed.Code == Refusal.OutOfStepCode)
         {
-            conclude = store.Uploads.Abandon;
+            // The response to its cancellation may have been lost.
+            conclude = upload.WasCancelled(new LastUpload(failed.Problem!.Number ?? 0, failed.Problem.Hash))
+                ? () => store.Uploads.NoteCancelled(upload, time.GetUtcNow())
+                : () => store.Uploads.Abandon(mayBeApplied: true);
         }
         catch (RaftClusterException failed) when (failed.Problem is { } problem && IsUnreadable(problem))
         {
@@ -100,7 +112,31 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
             var why = new Refusal(problem.Code ?? "too-large", problem.Detail, null, []);
             conclude = () => _mostWrites = Math.Max(1, store.Uploads.Unpack(upload, why) / 2);
         }
+        catch (Exception failure) when (PieceSize.IsBrokenTransfer(failure))
+        {
+            _size.Shrink(upload.Body.Length);
+            throw;
+        }
 
         await store.WriteInAsync(history, conclude, cancellation);
+    }
+
+    /// <summary>
+    /// Takes back an upload that is too long for the link. It may still arrive, so an empty one takes its number first.
+    /// </summary>
+    /// <returns>False if the number is taken. Only the upload's own bytes can then tell its outcome.</returns>
+    private async Task<bool> TryCancelAsync(OpenUpload upload, string history, CancellationToken cancellation)
+    {
+        try
+        {
+            _ = await cluster.UploadAsync(upload.Cancellation, history, cancellation);
+        }
+        catch (RaftClusterException failed) when (failed.Code == Refusal.OutOfStepCode)
+        {
+            return false;
+        }
+
+        await store.WriteInAsync(history, () => store.Uploads.NoteCancelled(upload, time.GetUtcNow()), cancellation);
+        return true;
     }
 }

@@ -1,0 +1,40 @@
+using System.Security.Cryptography;
+
+namespace RaftCluster.Replica.Storage;
+
+/// <summary>An upload whose bytes are stored, and are sent until they have an answer.</summary>
+/// <param name="Seq">Its row in the file.</param>
+/// <param name="Device">The device's id.</param>
+/// <param name="Number">Its number.</param>
+/// <param name="Writes">How many writes it has.</param>
+/// <param name="Body">Its bytes.</param>
+internal sealed record OpenUpload(long Seq, string Device, long Number, int Writes, byte[] Body)
+{
+    /// <summary>An upload of the same number that changes no row. Only one of the two is ever applied.</summary>
+    public byte[] Cancellation =>
+        BodyOf(Device, Number, [new PendingWrite(0, $"cancel-{HashOf(Body)}", false, 0, "[]"u8.ToArray())]);
+
+    public static string HashOf(byte[] body) => Convert.ToHexStringLower(SHA256.HashData(body), 0, 16);
+
+    public static byte[] BodyOf(string id, long number, List<PendingWrite> writes) => RowJson.Write(json =>
+    {
+        json.WriteStartObject();
+        json.WriteString("device", id);
+        json.WriteNumber("number", number);
+        json.WriteStartArray("writes");
+        foreach (var write in writes)
+        {
+            json.WriteStartObject();
+            json.WriteString("id", write.Id);
+            json.WriteBoolean("wins", write.Wins);
+            json.WritePropertyName("rows");
+            json.WriteRawValue(write.Rows, skipInputValidation: true);
+            json.WriteEndObject();
+        }
+
+        json.WriteEndArray();
+        json.WriteEndObject();
+    });
+
+    public bool WasCancelled(LastUpload last) => last.Number == Number && last.Hash == HashOf(Cancellation);
+}

@@ -1,0 +1,46 @@
+namespace RaftCluster.Replica;
+
+/// <summary>
+/// What the app has written with one <see cref="ReplicaRow{T}"/> as its base. A further write from that row goes on
+/// from these values: it neither conflicts with the app's own write, nor adds to a sum again. Used in the store's turn.
+/// </summary>
+internal sealed class WrittenColumns
+{
+    private readonly HashSet<string> _names = new(StringComparer.Ordinal);
+    private readonly RowJson _values = new(null);
+
+    /// <summary>A change as it would be if the row had been read again.</summary>
+    public ReplicaChange Rebase(ReplicaChange change, TableShape? shape)
+    {
+        if (_names.Count == 0)
+        {
+            return change;
+        }
+
+        if (change.Value is null)
+        {
+            var last = new RowJson(change.Base).Take(_names, _values);
+            return new ReplicaChange(change.Table, change.Key, last.ToBytes(), null);
+        }
+
+        // A set or a map keeps its base, or the second write would remove what the first has added.
+        var replaced = _names.Where(name =>
+            shape?.IsMerged(name) != true || _values[name] is not [(byte)'[' or (byte)'{', ..]);
+        var (seen, value) = (new RowJson(change.Base), new RowJson(change.Value));
+        var changed = seen.Differences(value);
+        var rebased = seen.Take(replaced, _values).ToBytes();
+        return new ReplicaChange(change.Table, change.Key, rebased, seen.Take(changed, value).ToBytes());
+    }
+
+    /// <summary>A change from the row is stored.</summary>
+    public void Add(ReplicaChange change)
+    {
+        if (change.Value is not null)
+        {
+            var value = new RowJson(change.Value);
+            var changed = new RowJson(change.Base).Differences(value);
+            _names.UnionWith(changed);
+            _values.Take(changed, value);
+        }
+    }
+}
