@@ -94,6 +94,7 @@ internal static class Raftctl
             SiteCommand.Create(terminal, globals),
             ConflictCommand.Create(terminal, globals),
             TokenCommand.Create(terminal, globals),
+            DeviceCommand.Create(terminal, globals),
             CertCommand.Create(terminal, globals),
             BackupCommand.Create(terminal, globals),
             RecoverCommand.Create(terminal, globals),

@@ -66,6 +66,9 @@ public static class EntryFormats
     /// </summary>
     public const byte OfUploads = 5;
 
+    /// <summary>The oldest format that has <see cref="DeviceQuota"/>, and forgets devices.</summary>
+    public const byte OfDeviceQuotas = 6;
+
     /// <summary>The oldest format that has <see cref="Operation.Patch.Missing"/>.</summary>
     public const byte OfPatchedDefaults = 5;
 

@@ -2,6 +2,8 @@ using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Client;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Security;
+using RaftCluster.StateMachine;
+using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Replica;
 
@@ -30,6 +32,58 @@ public sealed class ReplicaTokenTests : DeviceTests
 
         Assert.Equal(("ada/1=Tea/2", "forbidden:bob/1"), (await ada.ShowAsync(), await ada.RefusedAsync()));
         Assert.Null(ada.Replica.Status.Error);
+    }
+
+    [Fact]
+    public async Task Outcomes_count_against_their_token_until_devices_are_forgotten()
+    {
+        Cluster.Node.Consensus.StateVersion = EntryFormats.OfDeviceQuotas;
+        var (ada, bob) = (await TokenAsync("ada"), await TokenAsync("bob"));
+        var stored = 0;
+        while ((await UploadAsync(ada, $"d{stored}", 1, refusals: 1000)).Status != 507)
+        {
+            Assert.InRange(++stored, 1, 64);
+        }
+
+        // Short outcomes and other tokens go on, and a device's next upload frees its bytes.
+        Assert.Equal(200, (await UploadAsync(ada, "short", 1, refusals: 1)).Status);
+        Assert.Equal(200, (await UploadAsync(bob, "other", 1, refusals: 1000)).Status);
+        Assert.Equal(200, (await UploadAsync(bob, "d0", 2, refusals: 0)).Status);
+        Assert.Equal(200, (await UploadAsync(ada, "next", 1, refusals: 1000)).Status);
+
+        var admin = await DeviceAsync();
+        admin.Token = Secret;
+        var devices = await admin.Client.Devices.ListAsync().ToListAsync();
+        Assert.Equal(stored + 1, devices.Count(one => one.Token == "ada"));
+        Assert.Equal(2, devices.Count(one => one.Token == "bob"));
+        foreach (var device in devices)
+        {
+            Assert.True(await admin.Client.Devices.ForgetAsync(device.Key));
+        }
+
+        Assert.False(await admin.Client.Devices.ForgetAsync(devices[0].Key));
+        var left = await Cluster.SendAsync("GET", "/v1/tables/$devices/rows?count=true", "", Admin);
+        Assert.Equal(0, left.Json.GetProperty("count").GetInt32());
+    }
+
+    [Fact]
+    public async Task Upload_below_state_version_6_keeps_the_old_row()
+    {
+        Cluster.Node.Consensus.StateVersion = EntryFormats.OfUploads;
+
+        await UploadAsync(await TokenAsync("ada"), "d", 1, refusals: 0);
+
+        var rows = await Cluster.SendAsync("GET", "/v1/tables/$devices/rows", "", Admin);
+        var row = Assert.Single(rows.Json.GetProperty("items").EnumerateArray());
+        Assert.Equal(["number", "hash", "refused"], row.GetProperty("value").EnumerateObject().Select(one => one.Name));
+    }
+
+    private Task<Answer> UploadAsync(string? token, string device, int number, int refusals)
+    {
+        var writes = Enumerable.Range(0, refusals)
+            .Select(id => $$"""{"id":"{{id}}","rows":[{"table":"tasks","key":"eve/1","value":{} }]}""");
+        var body = $$"""{"device":"{{device}}","number":{{number}},"writes":[{{string.Join(',', writes)}}]}""";
+        return Cluster.SendAsync("POST", "/v1/uploads", body, $"Authorization: Bearer {token}");
     }
 
     private protected override NodeOptions Configure(NodeOptions options)

@@ -23,6 +23,7 @@ public sealed class GrowthTests
         { true, new Operation.Import("kv", _key, _key, Lease: 0, Version: 1, BeginsRevision: true) },
         { false, new Operation.Import("kv", _key, default, Lease: 0, Version: 0, BeginsRevision: true) },
         { true, new Operation.Upload(null, 100, [], [], []) },
+        { false, new Operation.ForgetDevice(_key) },
         { false, new Operation.RenewExpiry(1) },
         { false, new Operation.TrimLease(1, 1, 0, [new RowName("kv", _key)]) },
         { false, new Operation.SaveProgress("s", ProgressPart.Position, _key, Term: 1, Definition: 1) },

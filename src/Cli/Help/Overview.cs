@@ -44,6 +44,7 @@ internal static class Overview
             ("node", "Drain a node for maintenance"),
             ("site", "Link clusters that share tables"),
             ("token", "Make, list and revoke tokens"),
+            ("device", "List and forget devices that work offline"),
             ("cert", "Make certificates for nodes and clients"),
         ]),
         ("Upkeep",

@@ -109,6 +109,9 @@ internal static class Routes
         Put(Audited.As("token.create", TokenPut.AnswerAsync), TokenSpec.Put),
         Delete(Audited.As("token.revoke", TokenDelete.AnswerAsync), TokenSpec.Delete));
 
+    private static readonly Route _device = new(
+        "/v1/devices/{device}", Delete(Audited.As("device.forget", ForgetDevice.AnswerAsync), UploadSpec.Forget));
+
     private static readonly Route _site = new(
         "/v1/sites/{name}",
         Put(Audited.As("site.put", SitePut.AnswerAsync), SiteSpec.Put),
@@ -198,7 +201,7 @@ internal static class Routes
 
     public static IEnumerable<Route> All =>
         [_row, _rows, _table, _tableRows, _tableRow, _tableCopies, _tablePlacement, _tableHolders,
-            .. _fixed, _lease, _lock, _token, _site,
+            .. _fixed, _lease, _lock, _token, _device, _site,
             _siteChanges, _siteCompare, _member, Document, .. SubscriptionRoutes.All, _problem, _console];
 
     /// <summary>Answers a request.</summary>
@@ -259,6 +262,11 @@ internal static class Routes
         if (path.StartsWith(TokenPath.Root, StringComparison.Ordinal))
         {
             return _token.AnswerAsync(call);
+        }
+
+        if (path.StartsWith(ForgetDevice.Root, StringComparison.Ordinal))
+        {
+            return _device.AnswerAsync(call);
         }
 
         if (path.StartsWith(SitePath.Root, StringComparison.Ordinal))

@@ -9,7 +9,9 @@ namespace RaftCluster.StateMachine;
 /// <param name="Number">The upload's number.</param>
 /// <param name="Hash">The hash of its bytes.</param>
 /// <param name="Refused">Its writes that were refused.</param>
-internal sealed record DeviceRecord(long Number, Hash128 Hash, ImmutableArray<UploadRefusal> Refused)
+/// <param name="Token">The token whose quota it counts against; null for none.</param>
+internal sealed record DeviceRecord(
+    long Number, Hash128 Hash, ImmutableArray<UploadRefusal> Refused, string? Token = null)
 {
     /// <summary>The bytes of details and columns that one upload's refusals have. Later ones go without.</summary>
     private const int MostText = 128 << 10;
@@ -47,7 +49,8 @@ internal sealed record DeviceRecord(long Number, Hash128 Hash, ImmutableArray<Up
                 one.GetProperty("row").GetInt32(),
                 (RefusalKind)one.GetProperty("kind").GetByte(),
                 one.GetProperty("detail").GetString()!,
-                [.. one.GetProperty("columns").EnumerateArray().Select(static column => column.GetString()!)]))]);
+                [.. one.GetProperty("columns").EnumerateArray().Select(static column => column.GetString()!)]))],
+            json.TryGetProperty("token", out var token) ? token.GetString() : null);
     }
 
     public byte[] ToBytes()
@@ -58,6 +61,11 @@ internal sealed record DeviceRecord(long Number, Hash128 Hash, ImmutableArray<Up
             json.WriteStartObject();
             json.WriteNumber("number", Number);
             json.WriteString("hash", Hash.ToString());
+            if (Token is not null)
+            {
+                json.WriteString("token", Token);
+            }
+
             json.WriteStartArray("refused");
             foreach (var refusal in Refused)
             {

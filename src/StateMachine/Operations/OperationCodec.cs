@@ -30,6 +30,8 @@ internal enum OperationKind : byte
     Import = 94,
     SaveProgress = 100,
     Upload = 105,
+    UploadWithQuota = 130,
+    ForgetDevice = 131,
 }
 
 /// <summary>An operation in an entry: its kind, then its own bytes, which docs/formats/entry.md lists.</summary>
@@ -67,7 +69,9 @@ internal static class OperationCodec
         OperationKind.SaveProgress => Operation.SaveProgress.Read(ref reader),
         OperationKind.Append => Operation.Append.Read(ref reader),
         OperationKind.Import => Operation.Import.Read(ref reader),
-        OperationKind.Upload => UploadCodec.Read(ref reader),
+        OperationKind.Upload => UploadCodec.Read(ref reader, hasQuota: false),
+        OperationKind.UploadWithQuota => UploadCodec.Read(ref reader, hasQuota: true),
+        OperationKind.ForgetDevice => Operation.ForgetDevice.Read(ref reader),
         OperationKind.RenewExpiry => Operation.RenewExpiry.Read(ref reader),
         OperationKind.TrimLease => Operation.TrimLease.Read(ref reader),
         _ => Unknown(ref reader),

@@ -8,8 +8,8 @@ namespace RaftCluster.StateMachine;
 public abstract partial record Operation
 {
     /// <summary>
-    /// Merges a device's writes into the rows, each whole or not at all. A device's last outcome is kept for ever,
-    /// so an upload is applied once however late it is repeated.
+    /// Merges a device's writes into the rows, each whole or not at all. A device's last outcome is kept until the
+    /// device is forgotten, so an upload is applied once however late it is repeated.
     /// </summary>
     /// <param name="Sender">The device; null if nothing is to be remembered.</param>
     /// <param name="LongestRow">The most bytes that a merged row may have.</param>
@@ -26,11 +26,13 @@ public abstract partial record Operation
         /// <summary>The most bytes of rows that one write may make. They are in memory until all are merged.</summary>
         public const int MostBytesOfWrite = 16 << 20;
 
-        internal override OperationKind Kind => OperationKind.Upload;
+        internal override OperationKind Kind =>
+            Sender?.Quota is null ? OperationKind.Upload : OperationKind.UploadWithQuota;
 
         internal override string Label => "upload";
 
-        internal override byte Format => EntryFormats.OfUploads;
+        internal override byte Format =>
+            Sender?.Quota is null ? EntryFormats.OfUploads : EntryFormats.OfDeviceQuotas;
 
         internal override bool Grows => true;
 
@@ -60,10 +62,10 @@ public abstract partial record Operation
             }
 
             var record = new DeviceRecord(
-                Sender?.Number ?? 0, Sender?.Hash ?? default, DeviceRecord.Shortened(refusals));
-            if (Sender is not null)
+                Sender?.Number ?? 0, Sender?.Hash ?? default, DeviceRecord.Shortened(refusals), Sender?.Quota?.Token);
+            if (Sender is not null && DeviceRows.Store(context.Rows, Sender, record) is { } tooMuch)
             {
-                context.Rows.Put(Table, Sender.Key.Span, SystemTables.ContentType, record.ToBytes());
+                return context.Fail(FailureKind.QuotaExceeded, tooMuch);
             }
 
             return new OperationResult.Uploaded(UploadState.Applied, record.Number, record.Hash, 0, record.Refused);

@@ -19,6 +19,12 @@ internal static class UploadCodec
             writer.Hash(sender.Hash);
         }
 
+        if (upload.Sender?.Quota is { } quota)
+        {
+            WriteText(writer, quota.Token);
+            writer.WriteNumbers(quota.Devices, quota.Bytes);
+        }
+
         writer.U32((uint)upload.LongestRow);
         WriteList(writer, upload.Tables, WriteTable);
         WriteList(writer, upload.Writes, static (writer, write) =>
@@ -29,11 +35,18 @@ internal static class UploadCodec
         WriteRefusals(writer, upload.Refused);
     }
 
-    public static Operation.Upload Read(scoped ref SpanReader reader)
+    public static Operation.Upload Read(scoped ref SpanReader reader, bool hasQuota)
     {
         var sender = reader.Flag("sender")
             ? new UploadSender(reader.ReadKey(), reader.I64("number"), reader.Hash("hash"))
             : null;
+        if (hasQuota)
+        {
+            reader.Require(sender is not null, "a quota needs a sender");
+            var quota = new DeviceQuota(ReadText(ref reader), reader.I64("devices"), reader.I64("bytes"));
+            sender = sender is null ? null : sender with { Quota = quota };
+        }
+
         var longest = (int)reader.U32("longest row");
         var tables = ReadList(ref reader, ReadTable);
         var writes = ReadList(ref reader, ReadWrite);

@@ -43,7 +43,17 @@ public sealed record UploadRefusal(int Write, int Row, RefusalKind Kind, string 
 /// <param name="Key">Its key in <see cref="SystemTables.Devices"/>.</param>
 /// <param name="Number">The upload's number; a device's first is 1.</param>
 /// <param name="Hash">The hash of the upload's bytes.</param>
-public sealed record UploadSender(ReadOnlyMemory<byte> Key, long Number, Hash128 Hash);
+public sealed record UploadSender(ReadOnlyMemory<byte> Key, long Number, Hash128 Hash)
+{
+    /// <summary>The token whose quota its outcome counts against; null for none.</summary>
+    public DeviceQuota? Quota { get; init; }
+}
+
+/// <summary>How much of <see cref="SystemTables.Devices"/> one token may fill.</summary>
+/// <param name="Token">The token's name.</param>
+/// <param name="Devices">The most devices whose last upload came with it.</param>
+/// <param name="Bytes">The most bytes of their outcomes, beyond the first 512 of each.</param>
+public sealed record DeviceQuota(string Token, long Devices, long Bytes);
 
 /// <summary>A table that an upload writes.</summary>
 /// <param name="Name">Its name.</param>

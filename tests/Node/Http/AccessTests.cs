@@ -56,7 +56,7 @@ public sealed partial class AccessTests : IDisposable
             "PATCH /v1/members/{id}", "DELETE /v1/members/{id}", "POST /v1/cluster/leader", "POST /v1/cluster/failover",
             "POST /v1/cluster/drain", "POST /v1/cluster/undrain", "GET /v1/tokens", "GET /v1/tokens/{name}", "PUT /v1/tokens/{name}",
             "DELETE /v1/tokens/{name}", "POST /v1/tables/{table}/copies", "PUT /v1/placement",
-            "POST /v1/placement/rows",
+            "POST /v1/placement/rows", "DELETE /v1/devices/{device}",
             "PUT /v1/sites/{name}", "DELETE /v1/sites/{name}",
             "GET /v1/sites/{name}/changes", "POST /v1/sites/{name}/compare", "POST /v1/cluster/upgrade",
             "POST /v1/subscriptions/{name}/secret",
@@ -342,6 +342,7 @@ public sealed partial class AccessTests : IDisposable
 
     private static string PathOf(string route) => route
         .Replace("{key}", "a", StringComparison.Ordinal).Replace("{table}", "kv", StringComparison.Ordinal).Replace("{id}", "7", StringComparison.Ordinal)
+        .Replace("{device}", new string('0', 64), StringComparison.Ordinal)
         .Replace("{name}", "l", StringComparison.Ordinal).Replace("{code}", "absent", StringComparison.Ordinal).Replace("{file}", "app.js", StringComparison.Ordinal);
 
     [Fact]

@@ -56,6 +56,7 @@ internal static class ApiTour
         200 POST /v1/uploads {"device":"d","number":1,"writes":[]}
         200 POST /v1/uploads {"device":"d","number":1,"writes":[]}
         409 POST /v1/uploads {"device":"d","number":3,"writes":[]}
+        200 DELETE /v1/devices/18ac3e7343f016890c510e93f935261169d9e3f565436429830faf0934f4f8e4
         200 GET /v1/tables
         200 DELETE /v1/tables/t/rows/r
         200 DELETE /v1/tables/t/rows?all=true

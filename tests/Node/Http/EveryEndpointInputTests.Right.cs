@@ -9,6 +9,7 @@ public sealed partial class EveryEndpointInputTests
         .Replace("{table}", "t", StringComparison.Ordinal)
         .Replace("{id}", "4", StringComparison.Ordinal)
         .Replace("{name}", "l", StringComparison.Ordinal)
+        .Replace("{device}", new string('0', 64), StringComparison.Ordinal)
         .Replace("{code}", "malformed", StringComparison.Ordinal)
         .Replace("{file}", "index.html", StringComparison.Ordinal);
 

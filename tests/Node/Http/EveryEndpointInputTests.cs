@@ -23,6 +23,7 @@ public sealed partial class EveryEndpointInputTests
         ["path table"] = ["t!", "%ff", "0t", new string('t', 129)],
         ["path id"] = ["0", "-1", "x", "1/2", "99999999999999999999"],
         ["path id /v1/members/{id}"] = ["", "%ff", "a%20b", "a/b", new string('m', 65)],
+        ["path device"] = ["", "%ff", "token/ada", new string('g', 64)],
         ["path name"] = ["", "%ff", "a%zz", _long],
         ["query prefix"] = ["%ff", _long],
         ["query start"] = ["%ff", _long],

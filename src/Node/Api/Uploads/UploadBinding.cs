@@ -18,6 +18,10 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
 
     private const int LongestDetail = 300;
 
+    /// <summary>The quota of a token that is no administrator's: its devices, and their refusals' bytes.</summary>
+    private const long MaximumDevices = 100_000;
+    private const long MaximumOutcomeBytes = 4 << 20;
+
     private static readonly byte[] _null = "null"u8.ToArray();
 
     private static readonly (JsonValueKind Kind, JsonTokenType Token)[] _kinds =
@@ -50,7 +54,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
         }
 
         var upload = new Operation.Upload(
-            input.Sender, request.Node.Options.MaxValue, [.. _tables.Values], writes.MoveToImmutable(), [.. refused]);
+            SenderOf(), request.Node.Options.MaxValue, [.. _tables.Values], writes.MoveToImmutable(), [.. refused]);
 
         // A missing table is required too: this node may be behind, and a refusal is kept for ever.
         var required = _found.Select(static table => new TableRequirement(table.Key, table.Value?.Revision ?? 0));
@@ -100,6 +104,18 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
     private static bool IsGenerated(Column column) => column.Default is ColumnDefault.Now or ColumnDefault.Uuid;
 
     private static byte[] TextOf(JsonElement? json) => json is { } value ? JsonText.Of(value) : [];
+
+    private UploadSender? SenderOf()
+    {
+        if (input.Sender is not { } sender
+            || request.Caller is not { Right: not Right.Admin } caller
+            || _moment.StateVersion < EntryFormats.OfDeviceQuotas)
+        {
+            return input.Sender;
+        }
+
+        return sender with { Quota = new DeviceQuota(caller.Name, MaximumDevices, MaximumOutcomeBytes) };
+    }
 
     private (RefusalKind, string)? Bind(StatedWrite write, List<UploadRow> bound)
     {

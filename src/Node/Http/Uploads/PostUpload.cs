@@ -68,7 +68,8 @@ internal static class PostUpload
         });
     }
 
-    private static Problem? RefuseHeaders(RequestOptions options)
+    /// <summary>Rejects the headers that make no sense for devices.</summary>
+    public static Problem? RefuseHeaders(RequestOptions options)
     {
         if (options.Condition is { } header)
         {

@@ -6,7 +6,7 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Http.Uploads;
 
-/// <summary>Describes <c>/v1/uploads</c>.</summary>
+/// <summary>Describes <c>/v1/uploads</c> and <c>/v1/devices</c>.</summary>
 internal static class UploadSpec
 {
     private static readonly Schema _id = Text.Between(1, UploadInput.LongestId);
@@ -48,5 +48,17 @@ internal static class UploadSpec
         Responses =
             [new(200, "All writes were applied but those listed.", Body.Json(_result), ResponseHeaders.Replayed)],
         Problems = [ProblemCode.OutOfStep, ProblemCode.QuotaExceeded, ProblemCode.DiskFull, ProblemCode.NotSupported],
+    };
+
+    public static EndpointSpec Forget() => new("forgetDevice", "Forgets a device's last upload.")
+    {
+        Description = "The table $devices lists them. A device that is still in use then takes a new id.",
+        Parameters =
+        [
+            Parameter.InPath("device", Hex(DeviceRemoval.KeyLength), "The SHA-256 of its id: its key in $devices."),
+            .. RequestHeaders.OfWrites,
+        ],
+        Responses = [new(200, "It is forgotten.", Body.Json(CommonSpec.DeletedRow), ResponseHeaders.Replayed)],
+        Problems = [ProblemCode.Absent, ProblemCode.DiskFull, ProblemCode.NotSupported],
     };
 }

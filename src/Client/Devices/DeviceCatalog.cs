@@ -1,0 +1,96 @@
+using System.Net;
+using System.Runtime.CompilerServices;
+using System.Text.Json;
+
+namespace RaftCluster.Client;
+
+/// <summary>A device that has uploaded writes.</summary>
+/// <param name="Key">The SHA-256 of its id, in hexadecimal digits.</param>
+/// <param name="Token">The token whose quota it counts against; null for none.</param>
+/// <param name="Number">The number of its last upload.</param>
+/// <param name="Revision">The revision of that upload.</param>
+/// <param name="Refused">How many writes of that upload were refused.</param>
+public sealed record DeviceInfo(string Key, string? Token, long Number, long Revision, int Refused);
+
+/// <summary>The devices whose last upload the cluster remembers. It takes a token of an administrator.</summary>
+public sealed class DeviceCatalog
+{
+    /// <summary>Keys of devices are hexadecimal. The rows behind them count what tokens use.</summary>
+    private const string Rows = "/v1/tables/$devices/rows?end=g&limit=100";
+
+    private readonly Dispatcher _dispatcher;
+    private readonly Requests _requests;
+
+    internal DeviceCatalog(Dispatcher dispatcher, Requests requests)
+    {
+        _dispatcher = dispatcher;
+        _requests = requests;
+    }
+
+    /// <summary>All devices, by key. One that comes or goes meanwhile may be missing.</summary>
+    /// <param name="cancellation">Gives up.</param>
+    public async IAsyncEnumerable<DeviceInfo> ListAsync(
+        [EnumeratorCancellation] CancellationToken cancellation = default)
+    {
+        for (var target = Rows; ;)
+        {
+            var call = _requests.Read("device.list", target, ReadOptions.Default);
+            var page = Read((await _dispatcher.SendAsync(call, cancellation)).Body);
+            if (page.Count == 0)
+            {
+                yield break;
+            }
+
+            foreach (var device in page)
+            {
+                yield return device;
+            }
+
+            target = $"{Rows}&start={page[^1].Key}0";
+        }
+    }
+
+    /// <summary>
+    /// Forgets a device, which frees its part of a token's quota. If it is still in use, it takes a new id, and its
+    /// pending writes become refused with <c>out-of-step</c>.
+    /// </summary>
+    /// <param name="key">Its <see cref="DeviceInfo.Key"/>.</param>
+    /// <param name="cancellation">Gives up.</param>
+    /// <returns>Whether there was one.</returns>
+    public async Task<bool> ForgetAsync(string key, CancellationToken cancellation = default)
+    {
+        var target = $"/v1/devices/{KeyPath.Encode(key)}";
+        var call = _requests.Write("device.forget", HttpMethod.Delete, target, default, WriteOptions.Default);
+        var answer = await _dispatcher.SendAsync(call, cancellation);
+        if (answer.Status is HttpStatusCode.NotFound && answer.Failure.Code != "absent")
+        {
+            throw new RaftClusterException(answer.Failure, endpoint: null);
+        }
+
+        return answer.Status is not HttpStatusCode.NotFound;
+    }
+
+    private static List<DeviceInfo> Read(ReadOnlyMemory<byte> page)
+    {
+        try
+        {
+            using var json = JsonDocument.Parse(page);
+            return [.. json.RootElement.GetProperty("items").EnumerateArray().Select(DeviceOf)];
+        }
+        catch (Exception other) when (other is JsonException or KeyNotFoundException or InvalidOperationException)
+        {
+            throw Requests.Malformed("a list of devices", inner: other);
+        }
+    }
+
+    private static DeviceInfo DeviceOf(JsonElement row)
+    {
+        var value = row.GetProperty("value");
+        return new DeviceInfo(
+            row.GetProperty("key").GetString()!,
+            value.TryGetProperty("token", out var token) ? token.GetString() : null,
+            value.GetProperty("number").GetInt64(),
+            row.GetProperty("revision").GetInt64(),
+            value.GetProperty("refused").GetArrayLength());
+    }
+}

@@ -1,0 +1,98 @@
+using System.Text;
+using System.Text.Json;
+
+namespace RaftCluster.StateMachine;
+
+/// <summary>Writes the rows of <see cref="SystemTables.Devices"/>, and counts what each token stores.</summary>
+internal static class DeviceRows
+{
+    /// <summary>An outcome up to this length always fits, so a known device with few conflicts never waits.</summary>
+    private const int FreeBytes = 512;
+
+    /// <summary>Stores a device's outcome.</summary>
+    /// <returns>Why it exceeds its token's quota; null when it does not.</returns>
+    public static string? Store(Overlay rows, UploadSender sender, DeviceRecord record)
+    {
+        var value = record.ToBytes();
+        var old = rows.Find(SystemTables.Devices, sender.Key.Span);
+        var oldToken = old is null ? null : DeviceRecord.Read(old.Value).Token;
+        var change = Usage.Of(value.Length);
+        if (oldToken is not null && oldToken == record.Token)
+        {
+            change -= Usage.Of(old!.Value.Length);
+        }
+        else if (oldToken is not null)
+        {
+            _ = Add(rows, oldToken, default(Usage) - Usage.Of(old!.Value.Length));
+        }
+
+        rows.Put(SystemTables.Devices, sender.Key.Span, SystemTables.ContentType, value);
+        if (sender.Quota is not { } quota || change == default)
+        {
+            return null;
+        }
+
+        var used = Add(rows, quota.Token, change);
+        var advice = $"an administrator frees them with 'raftctl device forget --of-token {quota.Token}'";
+        if (change.Devices > 0 && used.Devices > quota.Devices)
+        {
+            return FormattableString.Invariant($"the token '{quota.Token}' may have {quota.Devices} devices; {advice}");
+        }
+
+        return change.Bytes > 0 && used.Bytes > quota.Bytes
+            ? FormattableString.Invariant(
+                $"the refusals of the token '{quota.Token}' may take {quota.Bytes} bytes in $devices; {advice}")
+            : null;
+    }
+
+    /// <returns>Whether the device had a row.</returns>
+    public static bool Forget(Overlay rows, ReadOnlySpan<byte> key)
+    {
+        if (rows.Find(SystemTables.Devices, key) is not { } row)
+        {
+            return false;
+        }
+
+        if (DeviceRecord.Read(row.Value).Token is { } token)
+        {
+            _ = Add(rows, token, default(Usage) - Usage.Of(row.Value.Length));
+        }
+
+        return rows.Delete(SystemTables.Devices, key);
+    }
+
+    /// <returns>What the token uses after the change.</returns>
+    private static Usage Add(Overlay rows, string token, Usage change)
+    {
+        // A device's key is hexadecimal, so these keys sort behind all of them.
+        var key = Encoding.UTF8.GetBytes($"token/{token}");
+        var used = change;
+        if (rows.Find(SystemTables.Devices, key) is { } row)
+        {
+            using var json = JsonDocument.Parse(row.Value);
+            used = new Usage(
+                change.Devices + json.RootElement.GetProperty("devices").GetInt64(),
+                change.Bytes + json.RootElement.GetProperty("bytes").GetInt64());
+        }
+
+        if (used.Devices == 0)
+        {
+            rows.Delete(SystemTables.Devices, key);
+        }
+        else
+        {
+            var text = FormattableString.Invariant($$"""{"devices":{{used.Devices}},"bytes":{{used.Bytes}}}""");
+            rows.Put(SystemTables.Devices, key, SystemTables.ContentType, Encoding.UTF8.GetBytes(text));
+        }
+
+        return used;
+    }
+
+    private readonly record struct Usage(long Devices, long Bytes)
+    {
+        public static Usage operator -(Usage one, Usage other) =>
+            new(one.Devices - other.Devices, one.Bytes - other.Bytes);
+
+        public static Usage Of(int length) => new(1, Math.Max(0, length - FreeBytes));
+    }
+}
