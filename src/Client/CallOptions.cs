@@ -8,6 +8,12 @@ public sealed record ReadOptions
     /// <summary>How fresh it must be; null for the client's <see cref="RaftClusterOptions.Consistency"/>.</summary>
     public Consistency? Consistency { get; init; }
 
+    /// <summary>
+    /// Whether, without <see cref="Consistency"/>, the table decides instead of the client: a table without a leader by
+    /// its <c>r</c>, and any other one for a linearizable read.
+    /// </summary>
+    public bool UseTableConsistency { get; init; }
+
     /// <summary>With <see cref="Client.Consistency.Bounded"/>: how far behind the leader the answer may be.</summary>
     public TimeSpan? MaxStaleness { get; init; }
 

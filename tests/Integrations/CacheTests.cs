@@ -112,6 +112,52 @@ public sealed class CacheTests : NodeTests
         RaftClusterCache Of(string table) => new(Client, new RaftClusterCacheOptions { Table = table });
     }
 
+    [Fact]
+    public async Task Parts_go_with_a_short_value_or_with_the_removal_of_a_missing_entry()
+    {
+        var cache = Cache;
+        await cache.SetAsync("k", new byte[1 << 20], _forEver, Cancellation);
+        await cache.SetAsync("k", [1], _forEver, Cancellation);
+        Assert.Empty(await PartsAsync());
+
+        await cache.SetAsync("k", new byte[1 << 20], _forEver, Cancellation);
+        await Rows.DeleteAsync("k", cancellation: Cancellation);
+        await Cache.RemoveAsync("k", Cancellation);
+        Assert.Empty(await PartsAsync());
+    }
+
+    [Fact]
+    public async Task Concurrent_writers_of_a_long_value_leave_the_parts_of_one()
+    {
+        await Cache.SetAsync("k", [1], _forEver, Cancellation);
+
+        await Task.WhenAll(Enumerable.Range(0, 4).Select(
+            _ => Cache.SetAsync("k", new byte[1 << 20], _forEver, Cancellation)));
+
+        Assert.Equal(2, (await PartsAsync()).Count(part => part.TimeLeft is null));
+        Assert.Equal(1 << 20, (await Cache.GetAsync("k", Cancellation))!.Length);
+    }
+
+    [Fact]
+    public async Task Reads_leave_their_consistency_to_the_table()
+    {
+        var stated = new List<bool>();
+        using var handler = new Interceptor(request =>
+        {
+            stated.Add(request.Headers.Contains("Raft-Consistency"));
+            return Task.CompletedTask;
+        });
+        using var local = new RaftClusterClient(
+            ClientOptions with { Handler = handler, Consistency = Consistency.Local });
+
+        await new RaftClusterCache(local).GetAsync("k", Cancellation);
+
+        Assert.Equal([false], stated);
+    }
+
+    private ValueTask<List<Row>> PartsAsync() =>
+        Rows.ListAsync(RangeQuery.ForPrefix("~part/"), cancellation: Cancellation).ToListAsync(Cancellation);
+
     /// <summary>A sliding entry that has half its time left.</summary>
     private async Task AgeAsync()
     {

@@ -55,8 +55,68 @@ public sealed class ConfigurationTests : NodeTests
     }
 
     [Fact]
+    public async Task Unreadable_row_without_good_values_fails_the_start_unless_optional()
+    {
+        await PutAsync("config/app/Other", "1");
+        await PutAsync("config/app", """{"Greeting":"hello" """);
+
+        Assert.Contains("'config/app'", Assert.Throws<FormatException>(() => Load()).Message, StringComparison.Ordinal);
+        Assert.False(File.Exists(Copy));
+
+        using var optional = Load(configure: source => source.Optional = true);
+        Assert.Equal("1", optional["Other"]);
+        Assert.Single(_errors);
+    }
+
+    [Fact]
+    public async Task Prefix_with_only_a_folder_is_reported_or_fails_the_start()
+    {
+        await PutAsync("config/app/", "");
+
+        Assert.Throws<InvalidDataException>(() => Load(configure: source => source.RequireRows = true));
+        Load(configure: source => source.Optional = true).Dispose();
+        Assert.Empty(_errors);
+        Load().Dispose();
+        Assert.Contains("has no rows", Assert.Single(_errors).Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Longer_key_replaces_an_array_and_merges_into_an_object()
+    {
+        await PutAsync("config/app", """{"Allow":["a","b","c"],"Mail":{"Port":25,"To":[1,2]},"Ports":[1,2]}""");
+        await PutAsync("config/app/Allow", """["x"]""");
+        await PutAsync("config/app/Mail", """{"To":[]}""");
+        await PutAsync("config/app/Ports/1", "3");
+
+        using var configuration = Load();
+
+        Assert.Equal(["x"], ItemsOf("Allow"));
+        Assert.Empty(ItemsOf("Mail:To"));
+        Assert.Equal(["1", "3"], ItemsOf("Ports"));
+        Assert.Equal("25", configuration["Mail:Port"]);
+        Assert.Empty(_errors);
+
+        IEnumerable<string?> ItemsOf(string path) => configuration.GetSection(path).GetChildren().Select(one => one.Value);
+    }
+
+    [Fact]
+    public async Task Rows_that_differ_only_in_letter_case_are_reported_once()
+    {
+        await PutAsync("config/app/mail/host", "a");
+        using var configuration = Load();
+
+        await PutAsync("config/app/Mail/Host", "b");
+        await PutAsync("config/app/Next", "1");
+
+        await Eventually.HoldsAsync("the next row", () => configuration["Next"] == "1");
+        Assert.Contains(
+            "'config/app/Mail/Host' and 'config/app/mail/host'", Assert.Single(_errors).Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Listener_that_throws_does_not_end_the_reloading()
     {
+        await PutAsync("config/app/A", "0");
         using var configuration = Load();
         using var listener = ((IConfiguration)configuration).GetReloadToken()
             .RegisterChangeCallback(_ => throw new InvalidOperationException("refused"), null);
@@ -92,7 +152,29 @@ public sealed class ConfigurationTests : NodeTests
     [Theory]
     [InlineData("plain\r\n", "A=plain")]
     [InlineData("\ufeff{ // why\r\n\"b\": true, }", "A:b=True")]
-    [InlineData("[1,{\"c\":null}]", "A:0=1 A:1:c=")]
+    [InlineData("[1,{\"c\":null}]", "A= A:0=1 A:1:c=")]
+    [InlineData("/* mail */ {\"Host\":\"x\"}", "A:Host=x")]
+    [InlineData("// ports\n[80,443]", "A= A:0=80 A:1=443")]
+    [InlineData("{Time:HH:mm} [{Level}] {Message}", "A={Time:HH:mm} [{Level}] {Message}")]
+    [InlineData("{Time: HH} {Message}", "A={Time: HH} {Message}")]
+    [InlineData("{id:int}", "A={id:int}")]
+    [InlineData("{Sum:0.00}", "A={Sum:0.00}")]
+    [InlineData("[2001:db8::1]:80", "A=[2001:db8::1]:80")]
+    [InlineData("[0-9]+", "A=[0-9]+")]
+    [InlineData("//server/share", "A=//server/share")]
+    [InlineData("/*", "A=/*")]
+    [InlineData("# ini\n[mail]", "A=# ini\n[mail]")]
+    [InlineData("{Host:\"x\"}", null)]
+    [InlineData("{Port:25}", null)]
+    [InlineData("{\n  Host: x\n}", null)]
+    [InlineData("{'Host':'x'}", null)]
+    [InlineData("{\u201cHost\u201d:\u201cx\u201d}", null)]
+    [InlineData("[80, 443", null)]
+    [InlineData("['a', 'b']", null)]
+    [InlineData("[{Host:\"x\"}]", null)]
+    [InlineData("# mail\n{\"Host\":\"x\"}", null)]
+    [InlineData("/* mail {\"Host\":\"x\"}", null)]
+    [InlineData("{\"b\":1,\"B\":2}", null)]
     [InlineData("{0} items", "A={0} items")]
     [InlineData("[{Level}] {Message}", "A=[{Level}] {Message}")]
     [InlineData("\"quoted\"", "A=\"quoted\"")]
@@ -121,12 +203,19 @@ public sealed class ConfigurationTests : NodeTests
         Assert.Empty(_errors);
     }
 
-    private ConfigurationRoot Load(bool isAway = false) => (ConfigurationRoot)new ConfigurationBuilder()
+    private ConfigurationRoot Load(
+        bool isAway = false,
+        Action<RaftClusterConfigurationSource>? configure = null) => (ConfigurationRoot)new ConfigurationBuilder()
         .AddInMemoryCollection(new Dictionary<string, string?>
         {
             ["RaftCluster:Endpoints"] = isAway ? $"http://127.0.0.1:{FreePorts.Find(1)[0]}" : Url.ToString(),
             ["RaftCluster:Timeout"] = isAway ? "00:00:00.05" : "00:04:00",
         })
-        .AddRaftCluster("config/app", source => (source.LocalCopyPath, source.OnError) = (Copy, _errors.Enqueue))
+        .AddRaftCluster("config/app", source =>
+        {
+            source.LocalCopyPath = Copy;
+            source.OnError = _errors.Enqueue;
+            configure?.Invoke(source);
+        })
         .Build();
 }

@@ -77,6 +77,17 @@ public sealed class DistributedLockTests : NodeTests
         Assert.Single(await Client.Locks.ListAsync(cancellation: Cancellation).ToListAsync(Cancellation));
     }
 
+    [Fact]
+    public async Task Writer_that_will_not_wait_takes_no_ticket_beside_readers()
+    {
+        var shared = Locks.CreateReaderWriterLock("a");
+        await using var reader = await shared.AcquireReadLockAsync(cancellationToken: Cancellation);
+
+        Assert.Null(shared.TryAcquireWriteLock(cancellationToken: Cancellation));
+
+        Assert.Equal(reader.GetFence().Number, (await Client.GetAsync("a", null, Cancellation)).Source.Revision);
+    }
+
     private Task TicketsAsync(int count) => Eventually.HoldsAsync(
         $"{count} tickets",
         TimeSpan.Zero,

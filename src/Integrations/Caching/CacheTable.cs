@@ -10,7 +10,7 @@ internal sealed class CacheTable(RaftClusterClient client, string name, TimeSpan
     private const string Absent = "table-absent";
 
     private readonly TableClient _rows = client.Table(name);
-    private readonly ReadOptions _read = new() { Patience = timeout };
+    private readonly ReadOptions _read = new() { Patience = timeout, UseTableConsistency = true };
     private readonly WriteOptions _write = new() { Patience = timeout, ThrowOnRefusal = false };
 
     internal async Task<Row?> GetAsync(string key, CancellationToken cancellationToken) =>

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using RaftCluster.Client;
 
 namespace RaftCluster.Extensions.Caching;
@@ -19,6 +20,16 @@ internal sealed class LongValues(CacheTable table)
     /// <summary>Microseconds after which no writer is still on its way from a part to its entry.</summary>
     private const long Abandoned = 10 * TimeSpan.MicrosecondsPerMinute;
 
+    /// <summary>Stands in place of a part's number, in the key of a row that says that a value's entry was written.</summary>
+    private const string Finished = "finished";
+
+    private const int MaximumSeen = 10_000;
+
+    /// <summary>The keys whose values were long when this process last read or wrote them.</summary>
+    private readonly ConcurrentDictionary<string, bool> _seen = new();
+
+    internal bool WasSeen(CacheKey key) => !_seen.IsEmpty && _seen.ContainsKey(key.Row);
+
     /// <returns>The entry that names the parts.</returns>
     internal async Task<CacheRow> WriteAsync(
         CacheKey key, CacheRow whole, long now, CancellationToken cancellationToken)
@@ -26,11 +37,20 @@ internal sealed class LongValues(CacheTable table)
         var (value, life) = (whole.Value, whole.Expiry.TimeToLive(now, Longer));
         var parts = (value.Length + PartLength - 1) / PartLength;
         var entry = whole with { Value = default, Id = Guid.NewGuid().ToString("N"), Parts = parts };
-        foreach (var row in Keys(key, entry))
+        See(key);
+        try
         {
-            var part = value[..Math.Min(PartLength, value.Length)];
-            _ = await table.PutAsync(row, new CacheRow(part, null, null, null, 0), life, cancellationToken);
-            value = value[part.Length..];
+            foreach (var row in Keys(key, entry))
+            {
+                var part = value[..Math.Min(PartLength, value.Length)];
+                _ = await table.PutAsync(row, new CacheRow(part, null, null, null, 0), life, cancellationToken);
+                value = value[part.Length..];
+            }
+        }
+        catch (Exception failed) when (failed is OperationCanceledException or RaftClusterException { Problem: not null })
+        {
+            await RemoveAsync($"{key.Parts}{entry.Id}/", CancellationToken.None);
+            throw;
         }
 
         return entry;
@@ -39,6 +59,7 @@ internal sealed class LongValues(CacheTable table)
     /// <returns>Null when a part is gone.</returns>
     internal async Task<byte[]?> ReadAsync(CacheKey key, CacheRow entry, CancellationToken cancellationToken)
     {
+        See(key);
         using var value = new MemoryStream();
         foreach (var row in Keys(key, entry))
         {
@@ -61,22 +82,42 @@ internal sealed class LongValues(CacheTable table)
         }
     }
 
-    /// <summary>Removes the parts of the entry that a write replaced, and those that earlier writers left.</summary>
-    internal Task RemoveReplacedAsync(
-        CacheKey key, CacheRow? replaced, long written, CancellationToken cancellationToken)
+    /// <summary>Removes the parts that a write has made useless, and those that earlier writers left.</summary>
+    /// <param name="key">The entry's key.</param>
+    /// <param name="own">The entry that was written.</param>
+    /// <param name="replaced">The entry that was there just before.</param>
+    /// <param name="written">The time of the write.</param>
+    /// <param name="cancellationToken">Gives up.</param>
+    internal async Task RemoveUnusedAsync(
+        CacheKey key, CacheRow own, CacheRow? replaced, long written, CancellationToken cancellationToken)
     {
-        var old = replaced is null ? [] : Keys(key, replaced).ToHashSet();
-        return RemoveAsync(
-            key, part => old.Contains(part.Key) || part.Revision < written - Abandoned, cancellationToken);
-    }
+        if (own.Parts == 0)
+        {
+            _ = _seen.TryRemove(key.Row, out _);
+        }
 
-    internal async Task RemoveAsync(CacheKey key, Func<Row, bool> isUnused, CancellationToken cancellationToken)
-    {
         try
         {
-            await foreach (var part in table.ListKeysAsync(key.Parts, cancellationToken))
+            var parts = await table.ListKeysAsync(key.Parts, cancellationToken).ToListAsync(cancellationToken);
+            if (own.Parts > 0 && parts.Exists(part => IdOf(part) != own.Id && IdOf(part) != replaced?.Id))
             {
-                if (isUnused(part))
+                // Another writer is under way, and may replace this entry without having seen it. Each says that it has
+                // finished and then looks again, so the last one knows of all.
+                var mark = new CacheRow(default, null, null, null, 0);
+                var life = TimeSpan.FromMicroseconds(Abandoned);
+                _ = await table.PutAsync($"{key.Parts}{own.Id}/{Finished}", mark, life, cancellationToken);
+                parts = await table.ListKeysAsync(key.Parts, cancellationToken).ToListAsync(cancellationToken);
+            }
+
+            // An entry that was written and is not the current one never comes back.
+            var finished = parts.Where(part => part.Key.EndsWith(Finished, StringComparison.Ordinal)).Select(IdOf)
+                .Append(own.Id).Append(replaced?.Id).ToHashSet();
+            var row = await table.GetAsync(key.Row, cancellationToken);
+            // A table that reads from one replica may still show the entry from before.
+            var current = row is null || row.Revision < written ? own : CacheRow.Read(row);
+            foreach (var part in parts.Where(part => IdOf(part) != current?.Id))
+            {
+                if (finished.Contains(IdOf(part)) || part.Revision < written - Abandoned)
                 {
                     _ = await table.DeleteAsync(part.Key, cancellationToken);
                 }
@@ -85,6 +126,37 @@ internal sealed class LongValues(CacheTable table)
         catch (RaftClusterException)
         {
             // The caller's write is done. What is left here expires, or goes with the key's next long value.
+        }
+
+        string? IdOf(Row part) => part.Key[key.Parts.Length..].Split('/')[0];
+    }
+
+    internal Task RemoveAllAsync(CacheKey key, CancellationToken cancellationToken)
+    {
+        _ = _seen.TryRemove(key.Row, out _);
+        return RemoveAsync(key.Parts, cancellationToken);
+    }
+
+    private async Task RemoveAsync(string prefix, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await foreach (var part in table.ListKeysAsync(prefix, cancellationToken))
+            {
+                _ = await table.DeleteAsync(part.Key, cancellationToken);
+            }
+        }
+        catch (RaftClusterException)
+        {
+            // What is left here expires, or goes with the key's next removal or long value.
+        }
+    }
+
+    private void See(CacheKey key)
+    {
+        if (_seen.TryAdd(key.Row, true) && _seen.Count > MaximumSeen)
+        {
+            _seen.Clear();
         }
     }
 

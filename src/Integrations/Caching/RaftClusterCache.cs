@@ -42,7 +42,7 @@ public sealed class RaftClusterCache : IBufferDistributedCache
     private long Now => _time.GetUtcNow().ToUnixTimeMilliseconds();
 
     /// <inheritdoc/>
-    public byte[]? Get(string key) => Task.Run(() => GetAsync(key)).GetAwaiter().GetResult();
+    public byte[]? Get(string key) => BlockingCalls.Run(() => GetAsync(key));
 
     /// <inheritdoc/>
     public async Task<byte[]?> GetAsync(string key, CancellationToken token = default)
@@ -78,7 +78,7 @@ public sealed class RaftClusterCache : IBufferDistributedCache
 
     /// <inheritdoc/>
     public void Set(string key, byte[] value, DistributedCacheEntryOptions options) =>
-        Task.Run(() => SetAsync(key, value, options)).GetAwaiter().GetResult();
+        BlockingCalls.Run(() => SetAsync(key, value, options));
 
     /// <inheritdoc/>
     public Task SetAsync(
@@ -90,7 +90,7 @@ public sealed class RaftClusterCache : IBufferDistributedCache
 
     /// <inheritdoc/>
     public void Set(string key, ReadOnlySequence<byte> value, DistributedCacheEntryOptions options) =>
-        Task.Run(() => SetAsync(key, value, options).AsTask()).GetAwaiter().GetResult();
+        BlockingCalls.Run(() => SetAsync(key, value, options).AsTask());
 
     /// <inheritdoc/>
     public async ValueTask SetAsync(
@@ -103,20 +103,24 @@ public sealed class RaftClusterCache : IBufferDistributedCache
         var expiry = Expiry.Of(options, _time.GetUtcNow());
         var entry = new CacheRow(
             value.IsSingleSegment ? value.First : value.ToArray(), expiry.Until, expiry.Sliding, Id: null, Parts: 0);
-        if (value.Length <= LongValues.PartLength)
+        var isLong = value.Length > LongValues.PartLength;
+        if (isLong)
         {
-            _ = await _table.PutAsync(place.Row, entry, expiry.TimeToLive(Now), token).ConfigureAwait(false);
-            return;
+            entry = await _longValues.WriteAsync(place, entry, Now, token).ConfigureAwait(false);
         }
 
-        entry = await _longValues.WriteAsync(place, entry, Now, token).ConfigureAwait(false);
-        var replaced = CacheRow.Read(await _table.GetAsync(place.Row, token).ConfigureAwait(false));
+        // Most keys never have a long value, and their writes are one request.
+        var mayHaveParts = isLong || _longValues.WasSeen(place);
+        var replaced = mayHaveParts ? CacheRow.Read(await _table.GetAsync(place.Row, token).ConfigureAwait(false)) : null;
         var written = await _table.PutAsync(place.Row, entry, expiry.TimeToLive(Now), token).ConfigureAwait(false);
-        await _longValues.RemoveReplacedAsync(place, replaced, written, token).ConfigureAwait(false);
+        if (mayHaveParts)
+        {
+            await _longValues.RemoveUnusedAsync(place, entry, replaced, written, token).ConfigureAwait(false);
+        }
     }
 
     /// <inheritdoc/>
-    public void Refresh(string key) => Task.Run(() => RefreshAsync(key)).GetAwaiter().GetResult();
+    public void Refresh(string key) => BlockingCalls.Run(() => RefreshAsync(key));
 
     /// <inheritdoc/>
     public async Task RefreshAsync(string key, CancellationToken token = default)
@@ -129,17 +133,15 @@ public sealed class RaftClusterCache : IBufferDistributedCache
     }
 
     /// <inheritdoc/>
-    public void Remove(string key) => Task.Run(() => RemoveAsync(key)).GetAwaiter().GetResult();
+    public void Remove(string key) => BlockingCalls.Run(() => RemoveAsync(key));
 
     /// <inheritdoc/>
     public async Task RemoveAsync(string key, CancellationToken token = default)
     {
         var place = KeyOf(key);
-        if (await _table.DeleteAsync(place.Row, token).ConfigureAwait(false))
-        {
-            // A write that loses its parts here is concurrent, and counts as done before this.
-            await _longValues.RemoveAsync(place, _ => true, token).ConfigureAwait(false);
-        }
+        _ = await _table.DeleteAsync(place.Row, token).ConfigureAwait(false);
+        // Parts may outlive their entry. A write that loses its parts here is concurrent, and counts as done before this.
+        await _longValues.RemoveAllAsync(place, token).ConfigureAwait(false);
     }
 
     private CacheKey KeyOf(string key)

@@ -2,9 +2,11 @@ using System.Collections.Immutable;
 
 namespace RaftCluster.Extensions.Configuration;
 
-/// <summary>The values that each row gives, by the row's key.</summary>
+/// <summary>The values that each row gives, by the row's key. An array's own path has the value null.</summary>
 internal sealed record ConfigurationRows(ImmutableSortedDictionary<string, Dictionary<string, string?>> Rows)
 {
+    private static readonly StringComparer _paths = StringComparer.OrdinalIgnoreCase;
+
     internal static ConfigurationRows None { get; } =
         new(ImmutableSortedDictionary.Create<string, Dictionary<string, string?>>(StringComparer.Ordinal));
 
@@ -12,15 +14,60 @@ internal sealed record ConfigurationRows(ImmutableSortedDictionary<string, Dicti
 
     internal ConfigurationRows Without(string key) => new(Rows.Remove(key));
 
-    /// <summary>All values. A row for one setting wins over a document that has it too.</summary>
+    /// <summary>All values. The row with the longer key wins: objects merge, and any other value replaces.</summary>
     internal Dictionary<string, string?> Flatten()
     {
-        var all = new Dictionary<string, string?>(StringComparer.OrdinalIgnoreCase);
-        foreach (var (path, value) in Rows.OrderBy(row => row.Key.Length).SelectMany(row => row.Value))
+        var all = new Dictionary<string, string?>(_paths);
+        var sections = new HashSet<string>(_paths);
+        foreach (var (_, values) in Rows.OrderBy(row => row.Key.Length))
         {
-            all[path] = value;
+            foreach (var section in values.Keys.Where(sections.Contains))
+            {
+                RemoveBelow(all, section);
+            }
+
+            foreach (var (path, value) in values)
+            {
+                all[path] = value;
+                sections.UnionWith(SectionsOf(path));
+            }
         }
 
-        return all;
+        // As in appsettings.json, an array has no entry besides those of its items.
+        return new(all.Where(setting => setting.Value is not null || !sections.Contains(setting.Key)), _paths);
     }
+
+    /// <summary>Says which settings have different values in rows of which neither has the longer key.</summary>
+    internal IEnumerable<string> Clashes()
+    {
+        foreach (var equals in Rows.GroupBy(row => row.Key.Length))
+        {
+            var seen = new Dictionary<string, (string Row, string? Value)>(_paths);
+            foreach (var (key, values) in equals)
+            {
+                foreach (var (path, value) in values)
+                {
+                    if (seen.TryGetValue(path, out var other) && other.Value != value)
+                    {
+                        yield return $"The rows '{other.Row}' and '{key}' both set '{path}', and the second one "
+                            + "counts. Delete one of them.";
+                    }
+
+                    seen[path] = (key, value);
+                }
+            }
+        }
+    }
+
+    private static void RemoveBelow(Dictionary<string, string?> all, string section)
+    {
+        var below = $"{section}:";
+        foreach (var path in all.Keys.Where(path => path.StartsWith(below, StringComparison.OrdinalIgnoreCase)).ToList())
+        {
+            _ = all.Remove(path);
+        }
+    }
+
+    private static IEnumerable<string> SectionsOf(string path) =>
+        Enumerable.Range(0, path.Length).Where(at => path[at] == ':').Select(at => path[..at]);
 }

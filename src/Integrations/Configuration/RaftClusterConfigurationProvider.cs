@@ -14,6 +14,8 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
     private readonly Lock _gate = new();
     private CancellationTokenSource _following = new();
     private ConfigurationRows? _rows;
+    private HashSet<string> _clashes = [];
+    private volatile bool _hasStarted;
 
     internal RaftClusterConfigurationProvider(RaftClusterConfigurationSource source)
     {
@@ -35,6 +37,7 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
 
         // On the pool, so that a caller's synchronization context does not wait for itself.
         var next = Task.Run(() => StartAsync(stopped), CancellationToken.None).GetAwaiter().GetResult();
+        _hasStarted = true;
         if (_source.ReloadOnChange)
         {
             _ = Task.Run(() => FollowAsync(next, stopped), CancellationToken.None);
@@ -59,11 +62,12 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
         try
         {
             var (rows, next) = await ListAsync(stopped);
+            CheckNotEmpty(rows);
             _ = Take(rows, stopped);
             return next;
         }
         catch (RaftClusterException away) when ((away is ClusterUnavailableException || away.Retryable)
-            && (_rows is not null || _source.Optional))
+            && (HasValues(_rows) || _source.Optional))
         {
             var values = _rows is null ? "no values" : "the last known values";
             Report(new IOException($"'{_source.Prefix}' has {values} until the cluster answers. {away.Message}", away));
@@ -74,6 +78,23 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
         {
             // A later load has taken over.
             return null;
+        }
+    }
+
+    private bool HasValues(ConfigurationRows? rows) =>
+        rows is not null && (_hasStarted || !_source.RequireRows || !rows.Rows.IsEmpty);
+
+    private void CheckNotEmpty(ConfigurationRows rows)
+    {
+        var empty = $"'{_source.Prefix}' has no rows, so it gives no settings.";
+        if (!HasValues(rows))
+        {
+            throw new InvalidDataException(empty);
+        }
+
+        if (rows.Rows.IsEmpty && !_source.Optional && !_hasStarted)
+        {
+            Report(new InvalidDataException($"{empty} Set Optional if that is intended, or RequireRows to fail."));
         }
     }
 
@@ -142,15 +163,31 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
             return rows;
         }
 
+        if (RowReader.IsFolder(key, value))
+        {
+            return rows.Without(key);
+        }
+
         try
         {
             return rows.With(key, RowReader.Read(path, value));
         }
-        catch (FormatException unreadable)
+        catch (FormatException unreadable) when (before.Rows.TryGetValue(key, out var good))
         {
             Report(new FormatException(
                 $"The row '{key}' keeps its last good values. {unreadable.Message}", unreadable));
-            return before.Rows.TryGetValue(key, out var good) ? rows.With(key, good) : rows;
+            return rows.With(key, good);
+        }
+        catch (FormatException unreadable)
+        {
+            var missing = new FormatException($"The row '{key}' can't be read. {unreadable.Message}", unreadable);
+            if (!_hasStarted && !_source.Optional)
+            {
+                throw missing;
+            }
+
+            Report(missing);
+            return rows;
         }
     }
 
@@ -183,11 +220,22 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
             if (!ReferenceEquals(rows, _rows))
             {
                 _copy?.Write(rows);
+                ReportNewClashes(rows);
             }
 
             var (before, now) = (Data, rows.Flatten());
             (_rows, Data) = (rows, now);
             return before.Count != now.Count || !now.All(before.Contains);
+        }
+    }
+
+    private void ReportNewClashes(ConfigurationRows rows)
+    {
+        var known = _clashes;
+        _clashes = [.. rows.Clashes()];
+        foreach (var clash in _clashes.Except(known))
+        {
+            Report(new InvalidDataException(clash));
         }
     }
 

@@ -23,8 +23,14 @@ public sealed class RaftClusterConfigurationSource : IConfigurationSource
     /// <summary>Whether changes of the rows reload the configuration. Default: true.</summary>
     public bool ReloadOnChange { get; set; } = true;
 
-    /// <summary>Whether a start goes on without values when the cluster is away and there is no local copy.</summary>
+    /// <summary>
+    /// Whether a start goes on without the values that neither the cluster nor the local copy can give: while the
+    /// cluster is away, or of a row that can't be read.
+    /// </summary>
     public bool Optional { get; set; }
+
+    /// <summary>Whether a start fails when the prefix has no rows. Otherwise <see cref="OnError"/> hears of it.</summary>
+    public bool RequireRows { get; set; }
 
     /// <summary>Whether the values are kept in a file, for a start while the cluster is away. Default: true.</summary>
     public bool KeepLocalCopy { get; set; } = true;

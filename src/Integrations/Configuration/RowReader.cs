@@ -1,12 +1,11 @@
 using System.Text;
 using System.Text.Json;
-using System.Text.RegularExpressions;
 using RaftCluster.Client;
 
 namespace RaftCluster.Extensions.Configuration;
 
 /// <summary>Makes settings of a row: one of a text, and many of a JSON document.</summary>
-internal static partial class RowReader
+internal static class RowReader
 {
     private static readonly UTF8Encoding _strict = new(
         encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
@@ -23,13 +22,16 @@ internal static partial class RowReader
             ? string.Join(':', key[prefix.Length..].Split('/', StringSplitOptions.RemoveEmptyEntries))
             : null;
 
+    /// <summary>Whether a row only stands for a folder, as in Consul's exports.</summary>
+    internal static bool IsFolder(string key, RowValue row) => key.EndsWith('/') && row.Value.IsEmpty;
+
     /// <exception cref="FormatException">The row is no text, or broken JSON.</exception>
     internal static Dictionary<string, string?> Read(string path, RowValue row)
     {
         var text = Text(row.Value);
-        var mustBeJson = path.Length == 0 || BeginsAsJson().IsMatch(text)
+        var mustBeJson = path.Length == 0 || JsonLook.IsMeantAsJson(text)
             || row.ContentType?.Contains("json", StringComparison.OrdinalIgnoreCase) == true;
-        if (mustBeJson || text.AsSpan().TrimStart() is ['[' or '{', ..])
+        if (mustBeJson || JsonLook.MayBeJson(text))
         {
             try
             {
@@ -96,9 +98,10 @@ internal static partial class RowReader
 
                 break;
             case JsonValueKind.Array when element.GetArrayLength() == 0:
-                values[path] = "";
+                Set(values, path, "");
                 break;
             case JsonValueKind.Array:
+                Set(values, path, null);
                 foreach (var (index, item) in element.EnumerateArray().Index())
                 {
                     Add(values, $"{below}{index}", item);
@@ -106,11 +109,16 @@ internal static partial class RowReader
 
                 break;
             default:
-                values[path] = element.ValueKind == JsonValueKind.Null ? null : element.ToString();
+                Set(values, path, element.ValueKind == JsonValueKind.Null ? null : element.ToString());
                 break;
         }
     }
 
-    [GeneratedRegex("""^\s*(//[^\n]*\n\s*)*(\[\s*)?(\{\s*("|//|/\*|$)|(?<=\[\s*)")""")]
-    private static partial Regex BeginsAsJson();
+    private static void Set(Dictionary<string, string?> values, string path, string? value)
+    {
+        if (!values.TryAdd(path, value) && values[path] != value)
+        {
+            throw new FormatException($"It has two values for '{path}'.");
+        }
+    }
 }

@@ -9,31 +9,45 @@ internal delegate Task<LockHandle?> TryHold(TimeSpan timeout, CancellationToken 
 internal sealed class Acquisition(string name, TryHold hold)
 {
     internal IDistributedSynchronizationHandle Acquire(TimeSpan? timeout, CancellationToken cancellationToken) =>
-        AcquireAsync(timeout, cancellationToken).AsTask().GetAwaiter().GetResult();
+        TryAcquire(timeout ?? Timeout.InfiniteTimeSpan, cancellationToken) ?? throw NotFree();
 
     internal ValueTask<IDistributedSynchronizationHandle> AcquireAsync(
         TimeSpan? timeout, CancellationToken cancellationToken) =>
         OrTimeoutAsync(TryAcquireAsync(timeout ?? Timeout.InfiniteTimeSpan, cancellationToken));
 
-    internal IDistributedSynchronizationHandle? TryAcquire(TimeSpan timeout, CancellationToken cancellationToken) =>
-        TryAcquireAsync(timeout, cancellationToken).AsTask().GetAwaiter().GetResult();
+    internal IDistributedSynchronizationHandle? TryAcquire(TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        Check(timeout);
+        return BlockingCalls.Run(() => HoldAsync(timeout, cancellationToken));
+    }
 
     internal ValueTask<IDistributedSynchronizationHandle?> TryAcquireAsync(
         TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        Check(timeout);
+        // On the pool, so that a caller who blocks its synchronization context does not wait for itself.
+        return new(Task.Run(() => HoldAsync(timeout, cancellationToken), cancellationToken));
+    }
+
+    private static void Check(TimeSpan timeout)
     {
         if (timeout != Timeout.InfiniteTimeSpan)
         {
             ArgumentOutOfRangeException.ThrowIfLessThan(timeout, TimeSpan.Zero);
             ArgumentOutOfRangeException.ThrowIfGreaterThan(timeout, TimeSpan.FromMilliseconds(int.MaxValue));
         }
+    }
 
-        // On the pool, so that a caller who blocks its synchronization context does not wait for itself.
-        return new(Task.Run<IDistributedSynchronizationHandle?>(
-            async () => await hold(timeout, cancellationToken) is { } held ? new RaftClusterLockHandle(held) : null,
-            cancellationToken));
+    private async Task<IDistributedSynchronizationHandle?> HoldAsync(
+        TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        return await hold(timeout, cancellationToken) is { } held ? new RaftClusterLockHandle(held) : null;
     }
 
     private async ValueTask<IDistributedSynchronizationHandle> OrTimeoutAsync(
         ValueTask<IDistributedSynchronizationHandle?> acquiring) =>
-        await acquiring.ConfigureAwait(false) ?? throw new TimeoutException($"'{name}' was not free in time.");
+        await acquiring.ConfigureAwait(false) ?? throw NotFree();
+
+    private TimeoutException NotFree() => new($"'{name}' was not free in time.");
 }

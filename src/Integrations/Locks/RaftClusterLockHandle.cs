@@ -28,7 +28,10 @@ public sealed class RaftClusterLockHandle : IDistributedSynchronizationHandle
     public void Dispose()
     {
         GC.SuppressFinalize(this);
-        ReleaseAsync().GetAwaiter().GetResult();
+        if (Interlocked.Exchange(ref _held, null) is { } held)
+        {
+            BlockingCalls.Run(() => held.DisposeAsync().AsTask());
+        }
     }
 
     /// <inheritdoc/>

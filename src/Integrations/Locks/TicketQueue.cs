@@ -25,6 +25,12 @@ internal sealed class TicketQueue(LockPlace place, string kind)
     private async Task<LockHandle?> TryHoldAsync(
         string role, Func<HashSet<string>, bool> admits, TimeSpan timeout, CancellationToken cancellationToken)
     {
+        // A ticket that will not wait must not stand in the way of others who would be admitted.
+        if (timeout == TimeSpan.Zero && !admits(await ListAsync(long.MaxValue, cancellationToken)))
+        {
+            return null;
+        }
+
         var started = Stopwatch.GetTimestamp();
         using var wait = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         wait.CancelAfter(timeout);
@@ -119,10 +125,13 @@ internal sealed class TicketQueue(LockPlace place, string kind)
     /// <returns>Null when the ticket itself is gone.</returns>
     private async Task<HashSet<string>?> ListAheadAsync(LockHandle ticket, CancellationToken cancellationToken)
     {
-        var names = await place.Client.Locks.ListAsync(_prefix, _fresh, cancellationToken)
-            .Where(other => other.Fence <= ticket.Fence.Number)
-            .Select(other => other.Name)
-            .ToHashSetAsync(cancellationToken: cancellationToken);
+        var names = await ListAsync(ticket.Fence.Number, cancellationToken);
         return names.Remove(ticket.Name) ? names : null;
     }
+
+    private ValueTask<HashSet<string>> ListAsync(long lastFence, CancellationToken cancellationToken) =>
+        place.Client.Locks.ListAsync(_prefix, _fresh, cancellationToken)
+            .Where(other => other.Fence <= lastFence)
+            .Select(other => other.Name)
+            .ToHashSetAsync(cancellationToken: cancellationToken);
 }
