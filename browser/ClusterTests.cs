@@ -18,7 +18,7 @@ public sealed partial class ClusterTests
         await Assertions.Expect(stage.Page.Locator(".link text").First).ToHaveTextAsync(LagText());
         await Assertions.Expect(stage.Page.Locator(".lead")).ToHaveTextAsync(
             new Regex($@"^{stage.Leader.Id} leads in term \d+\. 3 of 3 voters work\. 1 more can fail\.$"));
-        await Assertions.Expect(stage.Page.Locator(".alarm")).ToHaveCountAsync(0);
+        await Assertions.Expect(stage.Alarms).ToHaveCountAsync(0);
 
         await using (new Traffic(stage.Nodes))
         {
@@ -76,7 +76,7 @@ public sealed partial class ClusterTests
 
         await Stage.KillAsync(stage.Follower);
 
-        await Assertions.Expect(stage.Page.Locator(".alarm.critical")).ToContainTextAsync($"{stage.Follower.Id}, which this page asks, does not answer any more.");
+        await Assertions.Expect(stage.Alarms.And(stage.Page.Locator(".critical"))).ToContainTextAsync($"{stage.Follower.Id}, which this page asks, does not answer any more.");
         await Assertions.Expect(stage.Page.Locator("#where")).ToHaveTextAsync(new Regex($"{stage.Follower.Id} is silent; as of ..:..:.., \\d+ s ago"));
         await Assertions.Expect(stage.Page.Locator("body")).ToHaveClassAsync("old");
         await Assertions.Expect(stage.Page.Locator(".node.leader")).ToBeVisibleAsync();
@@ -100,7 +100,7 @@ public sealed partial class ClusterTests
         await Assertions.Expect(alarm.Locator("strong")).ToContainTextAsync(said);
         await Assertions.Expect(alarm.Locator("span").First).ToHaveTextAsync(SentenceText());
         await Assertions.Expect(alarm.Locator("code")).ToHaveTextAsync(CommandText());
-        await Assertions.Expect(stage.Page.Locator(".alarm")).ToHaveCountAsync(1);
+        await Assertions.Expect(stage.Alarms).ToHaveCountAsync(1);
         stage.NothingIsWrong();
     }
 

@@ -37,7 +37,7 @@ public sealed class MemberTests
         await Assertions.Expect(alarm).ToBeVisibleAsync();
         await Assertions.Expect(stage.Page.Locator("tr.leader th")).Not.ToHaveTextAsync(stage.Leader.Id);
         await DoAsync(stage, $"End draining: {stage.Leader.Id}", "End draining");
-        await Assertions.Expect(stage.Page.Locator(".alarm")).ToHaveCountAsync(0);
+        await Assertions.Expect(stage.Alarms).ToHaveCountAsync(0);
         stage.NothingIsWrong();
     }
 

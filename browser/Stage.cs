@@ -41,6 +41,9 @@ internal sealed class Stage : IAsyncDisposable
     /// <summary>Complaints that a test means to cause, by a part of their text.</summary>
     public List<string> Expected { get; } = [];
 
+    /// <summary>The alarms, but for those of slow disks and links, which a busy machine raises rightly.</summary>
+    public ILocator Alarms => Page.Locator(".alarm:not([data-key^=slow-])");
+
     public static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     /// <summary>Starts the cluster and a browser with one empty page.</summary>

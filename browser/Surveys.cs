@@ -37,11 +37,11 @@ internal static class Surveys
 
         if (member == "rebuilding")
         {
-            // A node that is being rebuilt is no voter that works; a third one keeps the quorum out of it.
             follower["revision"] = 5;
-            survey["nodes"]![1]!["role"] = "learner";
         }
 
+        // Two voters would put the quorum at risk.
+        survey["nodes"]![1]!["role"] = "learner";
         return survey.ToJsonString();
     }
 }

@@ -152,6 +152,7 @@ internal static class ApiTour
         501 POST /v1/cluster/upgrade
         200 GET /v1/cluster
         200 GET /v1/cluster/nodes
+        200 GET /v1/cluster/nodes?reports=true
         200 GET /v1/node
         200 GET /v1/node/log
         200 GET /livez

@@ -18,6 +18,9 @@ internal static class ClusterSpec
             Required("url", Url),
             Required("tookMs", Number, "How long its answer took, in milliseconds."),
             Optional("view", TypeSchema.Of(AnswerJson.Default.ClusterBody), "Its answer; absent when it gave none."),
+            Optional("report", TypeSchema.Of(AnswerJson.Default.NodeBody), "With reports: what it says of itself."),
+            Optional("clockOffsetMs", Number, "With a report: how far its clock is ahead of this node's."),
+            Optional("clockDoubtMs", Number, "How far off that may be."),
             Optional("failure", Text, "Why there is no view; absent when there is one.")))))
         .Described("Every member's status, collected by one of them."));
 
@@ -29,7 +32,8 @@ internal static class ClusterSpec
 
     public static EndpointSpec Survey() => new("getClusterNodes", "Every member's own view of the cluster, asked for by this node.")
     {
-        Parameters = RequestHeaders.OfNode,
+        Parameters =
+            [Parameter.InQuery("reports", Bool, "Adds each member's report of itself."), .. RequestHeaders.OfNode],
         Responses =
         [
             new(

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Net.Sockets;
 using System.Text.Json;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
@@ -15,7 +16,7 @@ internal static class ClusterSurvey
     /// <summary>Answers the request.</summary>
     public static async ValueTask AnswerAsync(Call call)
     {
-        if (call.Query.RefuseRest() is { } problem)
+        if ((call.Query.TakeSwitch("reports", out var withReports) ?? call.Query.RefuseRest("reports")) is { } problem)
         {
             await call.RefuseAsync(problem);
             return;
@@ -23,16 +24,38 @@ internal static class ClusterSurvey
 
         var api = call.Api;
         var (at, answers) = await api.Survey.NewestAsync(api, (member, cancellation) => FetchAsync(api, member, cancellation)).WaitAsync(call.Aborted);
+        var reports = await Task.WhenAll(answers.Select(
+            answer => withReports && answer.View is not null ? ReportOfAsync(api, answer) : Task.FromResult<Report?>(null)));
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         call.Response.ContentType = "application/json";
         call.Response.Headers.CacheControl = "no-store";
-        await call.EndAsync(Show(api, at, answers));
+        await call.EndAsync(Show(api, at, answers, reports));
     }
 
     private static ValueTask<byte[]> FetchAsync(HttpServices api, Member member, CancellationToken cancellation) =>
         member.Id == api.Options.Node ? ClusterView.ReadAsync(api, cancellation) : api.Forwarder.AskAsync(member, "/v1/cluster", cancellation);
 
-    private static byte[] Show(HttpServices api, DateTimeOffset at, MemberReply[] answers)
+    /// <returns>Null when the member gave none in time.</returns>
+    private static async Task<Report?> ReportOfAsync(HttpServices api, MemberReply member)
+    {
+        using var limit = new CancellationTokenSource(MemberSurvey.TimeLimit, api.Time);
+        var askedAt = api.Diagnosis.Now;
+        var begun = api.Time.GetTimestamp();
+        try
+        {
+            var body = await api.Forwarder.AskAsync(member.Status.Member, "/v1/node", limit.Token);
+            var half = api.Time.GetElapsedTime(begun) / 2;
+            using var json = JsonDocument.Parse(body);
+            return new Report(body, json.RootElement.GetProperty("now").GetDateTimeOffset() - (askedAt + half), half);
+        }
+        catch (Exception none) when (none is HttpRequestException or SocketException or IOException
+            or OperationCanceledException or JsonException or KeyNotFoundException)
+        {
+            return null;
+        }
+    }
+
+    private static byte[] Show(HttpServices api, DateTimeOffset at, MemberReply[] answers, Report?[] reports)
     {
         var body = new ArrayBufferWriter<byte>(4096);
         using (var json = new Utf8JsonWriter(body))
@@ -41,7 +64,7 @@ internal static class ClusterSurvey
             json.WriteString("node", api.Options.Node);
             json.WriteString("at", at);
             json.WriteStartArray("nodes");
-            foreach (var answer in answers)
+            foreach (var (answer, report) in answers.Zip(reports))
             {
                 var member = answer.Status;
                 json.WriteStartObject();
@@ -59,6 +82,14 @@ internal static class ClusterSurvey
                     json.WriteString("failure", answer.Failure);
                 }
 
+                if (report is not null)
+                {
+                    json.WritePropertyName("report");
+                    json.WriteRawValue(report.Body);
+                    json.WriteNumber("clockOffsetMs", LatencyBody.Milliseconds(report.ClockOffset));
+                    json.WriteNumber("clockDoubtMs", LatencyBody.Milliseconds(report.ClockDoubt));
+                }
+
                 json.WriteEndObject();
             }
 
@@ -68,4 +99,7 @@ internal static class ClusterSurvey
 
         return body.WrittenSpan.ToArray();
     }
+
+    /// <summary>A member's response to <c>GET /v1/node</c>, and how far its clock is ahead of this node's.</summary>
+    private sealed record Report(byte[] Body, TimeSpan ClockOffset, TimeSpan ClockDoubt);
 }

@@ -1,6 +1,8 @@
 // What is wrong with the cluster, what to do, and the command for it. The same things that `raftctl doctor` looks at.
 
+import { siteFindings, subscriptionFindings } from './deliveries.js';
 import { bytes, entries, number } from './format.js';
+import { reportFindings, withOlderHistory } from './reports.js';
 import { quoted } from './shell.js';
 
 /** So many entries take about a second to catch up. */
@@ -30,8 +32,15 @@ export function findings(state) {
   const { nodes, leader } = state;
   if (nodes.length > 0) {
     majority(add, nodes, leader, state.survey.node);
-    copies(add, nodes);
+    histories(add, nodes, state.reports);
     nodes.forEach(node => (node.view ? working(add, node, leader) : away(add, node)));
+  }
+  reportFindings(add, state.reports);
+  if (state.sites) {
+    siteFindings(add, state.sites);
+  }
+  if (state.subscriptions) {
+    subscriptionFindings(add, state.subscriptions);
   }
   const order = ['critical', 'warning'];
   return found.sort((a, b) => order.indexOf(a.level) - order.indexOf(b.level));
@@ -42,7 +51,7 @@ function majority(add, nodes, leader, asked) {
   if (spare < 0) {
     add('critical', 'quorum', `The quorum is lost: ${up} of ${voters} voters answer ${asked}, ${needed} are needed. Nothing can be written, and no read is confirmed as fresh.`,
       'Start the nodes that are away. Nothing is lost by waiting.', 'raftctl doctor');
-  } else if (spare === 0 && voters > 2) {
+  } else if (spare === 0 && voters > 1) {
     add('warning', 'quorum', `The quorum is at risk: ${up} of ${voters} voters answer, ${needed} are needed. One more failure stops all writes.`,
       'Bring back the nodes that are away before any maintenance.', 'raftctl doctor');
   }
@@ -52,6 +61,18 @@ function majority(add, nodes, leader, asked) {
       ? 'A majority must be up and reach each other before anybody can lead.'
       : manual ? 'With --failover manual somebody has to say who is to lead.' : 'An election takes about a second. If this stays, the nodes do not reach each other at their peer addresses.',
     manual && spare >= 0 ? `raftctl failover --to ${nodes.find(node => node.view)?.id}` : 'raftctl status');
+  }
+}
+
+/** The advice for replicas that differ would destroy an older history. */
+function histories(add, nodes, reports) {
+  const older = withOlderHistory(reports).map(node => node.id).join(', ');
+  if (older) {
+    add('critical', 'history', `An older history is on ${older}: a majority began anew with empty folders.`,
+      'To keep the older data, stop all nodes and recover from those folders. To keep the newer data, empty them.',
+      'raftctl doctor');
+  } else {
+    copies(add, nodes);
   }
 }
 
@@ -84,7 +105,7 @@ function working(add, node, leader) {
       'Wait until it is done, and replace no other disk before that.', 'raftctl table copies <table>');
   }
   if (view.disk?.low) {
-    add(node === leader ? 'critical' : 'warning', `disk-${id}`,
+    add('critical', `disk-${id}`,
       `Full disk: ${id} has ${bytes(view.disk.free)} left for ${view.disk.folder}, less than its reserve and what rewriting needs.`,
       node === leader ? 'Writes that grow are refused. Drop history, delete rows, or give the disk more room.' : 'Drop history, delete rows, or give the disk more room, before it leads.',
       'raftctl compact');
@@ -100,8 +121,20 @@ function working(add, node, leader) {
     add('warning', `silent-${id}`, `${id} answers here, but has been silent to the leader, ${leader.id}.`,
       `See its peer address, ${link.peer}, and what is in between.`, 'raftctl doctor');
   }
-  if (leader && !node.isLeader && view.leader && view.leader.id !== leader.id) {
-    add('warning', `knows-${id}`, `${id} does not know ${leader.id} as the leader, but ${view.leader.id}.`,
+  if (view.leaderUnreachable) {
+    add('critical', `unreachable-${id}`, `${id} serves no writes and no fresh reads: ${view.leaderUnreachable}`,
+      'Every node must be able to connect to every other one: see the firewall of the leader’s peer port.',
+      'raftctl doctor');
+  }
+  const snapshot = view.members.find(member => member.id === id)?.snapshot;
+  if (snapshot?.lacksRoom && snapshot.index > view.appliedIndex) {
+    add('critical', `snapshot-${id}`,
+      `${id} can’t catch up: its disk has no room for a snapshot of ${bytes(snapshot.totalBytes)}.`,
+      'Give the disk more room. Or, while the other nodes are well, start the node with an empty folder.',
+      'raftctl status --disk');
+  }
+  if (leader && !node.isLeader && view.leader?.id !== leader.id) {
+    add('warning', `knows-${id}`, `${id} does not know ${leader.id} as the leader, but ${view.leader?.id ?? 'nobody'}.`,
       'When that stays so, the leader can’t reach it: see its peer address.', 'raftctl doctor');
   }
   if (view.drained) {

@@ -89,7 +89,7 @@ export function mount(root, { parts: [stated], query }) {
     tables.value = table;
     const found = items.find(each => each.name === table) ?? {};
     if (found.leaderless?.partitions) {
-      root.append(placementPanel(table, page.signal));
+      search.before(placementPanel(table, page.signal));
     }
     if (found.leaderless) {
       root.append(copiesPanel(table, Boolean(found.leaderless.partitions), page.signal));

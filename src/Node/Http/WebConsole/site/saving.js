@@ -2,6 +2,7 @@
 
 import { NoAnswer, newKey, newRowKey, Refusal, rowPath, rowsPath, send, whole } from './api.js';
 import { linkOf } from './cells.js';
+import { confirm } from './dialog.js';
 import { difference } from './diff.js';
 import { h, notice } from './dom.js';
 import { expires, keeping } from './expiry.js';
@@ -16,6 +17,20 @@ export const conflictNotice = (table, key) =>
     h('a', { href: `${hashOf('conflicts', table)}?${new URLSearchParams({ start: key })}` }, 'Resolve the conflict'),
     ' before you change it.',
   );
+
+/** The tables whose user has agreed to take rows off other sites' leases, for as long as this page is open. */
+const agreed = new Set();
+
+/** A lease that a client has made stays with its site, and the other sites don't know of it. */
+async function mayDropLease(table) {
+  const risk =
+    'If a client at another site has put this row on its lease, saving here takes it off, and the row stays for ' +
+    'good. This site can’t tell. To keep such a lease, save the row in the console of that site.';
+  if (agreed.has(table) || (await confirm(`Save a shared row of ${table}?`, [risk], 'Save it'))) {
+    agreed.add(table);
+  }
+  return agreed.has(table);
+}
 
 /**
  * @param view the page of the row: what it shows, and what it does with an outcome
@@ -83,6 +98,9 @@ export function rowWriter(view) {
       if (mine === null) {
         return change('DELETE', path(), headers, null, seen);
       }
+      if (now !== null && view.isShared() && !expires(now.expiry) && !(await mayDropLease(table))) {
+        return tell(notice('', 'Nothing was saved.'));
+      }
       const kept = now === null ? '' : keeping(now.expiry);
       const isPermanent = kept === '' && (now !== null || view.expires());
       const query = copies.query() ?? (isPermanent ? copies.never() : kept);
@@ -104,7 +122,11 @@ export function rowWriter(view) {
         const now = await fetchRow(path(), signal);
         tell(now?.tag === seen?.tag ? refusalNotice(failure) : overtaken(mine, seen, now));
       } else if (unleased && failure.status === 400 && failure.problem.field === 'lease') {
-        await change(method, unleased, headers, mine, seen);
+        const lost = 'The row’s home is another site, which does not know its lease. The row keeps the time that is ' +
+          'left, but keep-alives no longer extend it.';
+        await ((await confirm('Take the row off its lease?', [lost], 'Save it', { danger: true }))
+          ? change(method, unleased, headers, mine, seen)
+          : tell(notice('', 'Nothing was saved.')));
       } else if (failure instanceof NoAnswer || failure.isUnknown) {
         tell(unknown(failure, at, () => alone(() => change(method, at, headers, mine, seen, unleased))));
       } else {

@@ -47,7 +47,12 @@ export function mount(root, { parts: [stated] }) {
     save,
     !name && field('Name', called),
     code.element,
-    h('p', { class: 'hint' }, 'Workers take the events, unless it has "push": { "url": … }.'),
+    h(
+      'p',
+      { class: 'hint' },
+      'Workers take the events, unless it has "push": { "url": … }. ',
+      name && 'The value of a header is hidden, and shows as null. Saving keeps it, unless you remove or replace it.',
+    ),
     h(
       'div',
       { class: 'buttons' },

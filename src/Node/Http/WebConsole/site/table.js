@@ -6,6 +6,7 @@ import { rowsLink } from './cells.js';
 import { columnsForm, textsOf } from './columns.js';
 import { confirm } from './dialog.js';
 import { field, h, notice, set } from './dom.js';
+import { many } from './format.js';
 import { objectOf, tree } from './json.js';
 import { button, crumbs, form, head, input, lifetime, select } from './parts.js';
 
@@ -226,7 +227,8 @@ export function mount(root, { parts: [stated] }) {
       }
       const quorums = new Map([
         ...terms,
-        ['n', termOf(n.value)],
+        // A definition without n keeps the table's, so an emptied field must say what it shows.
+        ['n', termOf(n.value) ?? (terms.has('n') ? '"all"' : undefined)],
         ['w', termOf(w.value)],
         ['r', termOf(r.value)],
         ['ttl', /^\s*never\s*$/i.test(ttl.value) ? undefined : termOf(ttl.value)],
@@ -254,11 +256,17 @@ export function mount(root, { parts: [stated] }) {
 
     async function save() {
       const lost = (was.columns ?? []).map(column => column.name).filter(column => !columns.names().includes(column));
+      const left = (was.sites ?? []).filter(site => !among.value.split(/[\s,]+/).includes(site));
       const warnings = [
         lost.length > 0 &&
           columns.names().length > 0 &&
           `Rows no longer show ${lost.join(', ')}. A renamed column is a new one, without the old values.`,
         wasKind === 'shared' && kind() === 'leader' && 'This site stops sharing the table. Each site keeps its rows.',
+        kind() === 'shared' && left.length > 0 && `The table is no longer shared with ${left.join(', ')}.`,
+        Number(n.value) > 0 &&
+          Number(n.value) < was.leaderless?.n &&
+          `Each row keeps ${many(Number(n.value), 'replica')} instead of ${was.leaderless.n}. ` +
+            'The others are deleted, so fewer lost disks then lose rows.',
       ];
       if (warnings.some(Boolean) && !(await confirm(`Change ${name}?`, warnings, 'Change it', { danger: true }))) {
         return;
@@ -313,29 +321,35 @@ export function mount(root, { parts: [stated] }) {
 
 /** A count, or a word or a time; undefined for nothing. */
 function termOf(text) {
-  const term = text.trim().toLowerCase();
+  const term = text.trim();
   if (term === '') {
     return undefined;
   }
-  return /^\d+$/.test(term) ? String(BigInt(term)) : JSON.stringify(term);
+  if (/^\d+$/.test(term)) {
+    return String(BigInt(term));
+  }
+  // A time keeps its letter case: whoever writes 1M does not mean a minute.
+  return JSON.stringify(/\d/.test(term) ? term : term.toLowerCase());
 }
 
 function limitOf(text, isSize) {
   if (text.trim() === '') {
     return undefined;
   }
-  const [, digits, unit] =
+  const [, digits, fraction = '', unit] =
     text
       .toLowerCase()
       .replaceAll(/,(?=\d{3}\b)/g, '')
-      .match(/^\s*(\d+)\s*([a-z]*)\s*$/) ?? [];
-  if (digits === undefined || (isSize ? !Object.hasOwn(UNITS, unit) : unit !== '')) {
+      .match(/^\s*(\d+)(?:\.(\d+))?\s*([a-z]*)\s*$/) ?? [];
+  // Without a unit, 1.000 may be a thousand.
+  const isAmbiguous = fraction !== '' && !(UNITS[unit] > 1n);
+  if (digits === undefined || isAmbiguous || (isSize ? !Object.hasOwn(UNITS, unit) : unit !== '')) {
     throw refusal(
       'A quota is not understood',
       `${text} is no whole number${isSize ? ', with or without a unit such as KiB, MiB or GiB' : ''}`,
     );
   }
-  return String(BigInt(digits) * UNITS[unit]);
+  return String((BigInt(digits + fraction) * UNITS[unit]) / 10n ** BigInt(fraction.length));
 }
 
 function homesOf(text) {

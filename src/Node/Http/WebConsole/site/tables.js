@@ -94,7 +94,8 @@ export function mount(root) {
 
 function kindOf({ leaderless, sites, conflicts }) {
   if (leaderless) {
-    return [badge('no leader', 'violet'), muted(` ${conflicts}`)];
+    const placed = leaderless.partitions ? `, placed: ${many(leaderless.n, 'replica')} of each row` : '';
+    return [badge('no leader', 'violet'), muted(` ${conflicts}${placed}`)];
   }
   return sites ? [badge('shared', 'good'), muted(` ${sites.join(', ')}`)] : badge('one leader', 'accent');
 }

@@ -1,18 +1,36 @@
 // Asks the node once a second what every member says of itself, and keeps what came for the charts.
 
 import { get } from './api.js';
+import { shown } from './token.js';
 
 const PERIOD = 1000;
 const KEPT = 900;
+
+/** Reports, sites and subscriptions cost more than views, and change slowly. */
+const DETAILS_PERIOD = 5000;
 
 /** A gap longer than this between two answers of a node is no rate of a second. */
 const LONGEST = 5000;
 
 /** What is known: `survey` is the newest, also when it is old; `failure` says why there is no newer one. */
-export const state = { survey: null, at: null, failure: null, nodes: [], self: null, leader: null, samples: [] };
+export const state = {
+  survey: null,
+  at: null,
+  failure: null,
+  nodes: [],
+  self: null,
+  leader: null,
+  samples: [],
+  reports: [],
+  sites: null,
+  subscriptions: null,
+};
 
 const listeners = new Set();
 const counted = new Map();
+
+/** The token that each path has rejected. Nodes write every rejection to their audit log, so it is not sent again. */
+const rejected = new Map();
 
 /** Calls back now and at each change. @returns how to end that */
 export function follow(listener) {
@@ -23,9 +41,14 @@ export function follow(listener) {
 
 /** Asks for ever. */
 export async function run() {
+  let detailsAt = -Infinity;
   for (;;) {
     const begun = performance.now();
     await look();
+    if (state.failure === null && begun - detailsAt >= DETAILS_PERIOD) {
+      detailsAt = begun;
+      lookAtDetails();
+    }
     const rest = PERIOD - (performance.now() - begun);
     await new Promise(done => { setTimeout(done, Math.max(100, rest)); });
   }
@@ -42,6 +65,29 @@ export async function look() {
     state.failure = failure.message;
   }
   listeners.forEach(listener => listener(state));
+}
+
+/** Asks for the rest of what `raftctl doctor` looks at. What can't be had gives no finding, as there. */
+async function lookAtDetails() {
+  const [survey, sites, subscriptions] = await Promise.all([
+    detail('/v1/cluster/nodes?reports=true'),
+    state.leader && detail('/v1/sites?wait=2s'),
+    state.leader && detail('/v1/subscriptions?wait=2s'),
+  ]);
+  Object.assign(state, { reports: survey?.nodes.filter(node => node.report) ?? [], sites, subscriptions });
+  listeners.forEach(listener => listener(state));
+}
+
+async function detail(path) {
+  const token = shown();
+  try {
+    return rejected.get(path) === token ? null : await get(path, { patience: DETAILS_PERIOD });
+  } catch (failure) {
+    if (failure.status === 403) {
+      rejected.set(path, token);
+    }
+    return null;
+  }
 }
 
 /** What a survey says, put together. Of several that take themselves for the leader, the newest term's is right. */

@@ -1,0 +1,63 @@
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using static Microsoft.Playwright.Assertions;
+
+namespace RaftCluster.Browser;
+
+/// <summary>The console shows all that <c>raftctl doctor</c> warns of.</summary>
+public sealed class AlarmTests
+{
+    [Fact]
+    public async Task Sites_and_subscriptions_raise_as_many_alarms_as_doctor_has_warnings()
+    {
+        await using var stage = await Stage.OpenAsync(nodes: 1);
+        await stage.SendAsync(HttpMethod.Put, "/v1/sites/eu", """{"own":true}""");
+        await stage.SendAsync(HttpMethod.Put, "/v1/tables/orders", """{"sites":["eu","us"]}""");
+        await stage.SendAsync(HttpMethod.Put, "/v1/subscriptions/paid", """{"table":"kv"}""");
+        await stage.SendAsync(HttpMethod.Post, "/v1/subscriptions/paid/pause", "{}");
+
+        await stage.ShowAsync(stage.Leader);
+
+        using var doctor = JsonDocument.Parse((await Stage.RaftctlAsync("doctor", "--json", "-e", stage.Leader.Url)).Output);
+        var warnings = doctor.RootElement.GetProperty("findings").EnumerateArray().Count(finding =>
+            finding.GetProperty("severity").GetString() is "warning" or "critical"
+            && finding.GetProperty("check").GetString() is not "sync");
+        await Expect(stage.Alarms).ToHaveCountAsync(warnings);
+        await Expect(stage.Alarms).ToContainTextAsync(["us, which is not linked", "The subscription paid is paused"]);
+        stage.NothingIsWrong();
+    }
+
+    [Fact]
+    public async Task Reports_of_the_nodes_raise_their_alarms()
+    {
+        await using var stage = await Stage.OpenAsync(nodes: 1);
+        var survey = JsonNode.Parse(await stage.ReadAsync("/v1/cluster/nodes?reports=true"))!;
+        var other = survey["nodes"]![0]!.DeepClone();
+        survey["nodes"]!.AsArray().Add(other);
+        other["id"] = "n2";
+        other["clockOffsetMs"] = 3_600_000;
+        var report = other["report"]!;
+        report["version"] = "0.3.0";
+        report["keepRevisions"] = 7;
+        report["sync"] = JsonNode.Parse("""{"p99Ms":250}""");
+        report["certificate"] = JsonNode.Parse("""{"notBefore":"2020-01-01T00:00:00Z","notAfter":"2021-01-01T00:00:00Z"}""");
+        report["copies"] = JsonNode.Parse("""{"peers":[],"placed":[{"table":"carts","unavailable":2,"warnings":[]}]}""");
+        await stage.Page.RouteAsync(
+            url => url.EndsWith("reports=true", StringComparison.Ordinal),
+            route => route.FulfillAsync(new() { ContentType = "application/json", Body = survey.ToJsonString() }));
+
+        await stage.ShowAsync(stage.Leader);
+
+        string[] said =
+        [
+            "The clocks of n1 and n2", "Versions differ", "--keep-revisions differ", "syncs of the log of n2",
+            "The certificate of n2 is valid only", "2 partitions of carts",
+        ];
+        foreach (var text in said)
+        {
+            await Expect(stage.Page.Locator(".alarm").Filter(new() { HasText = text })).ToBeVisibleAsync();
+        }
+
+        stage.NothingIsWrong();
+    }
+}

@@ -1,0 +1,80 @@
+// Findings in what leaves the cluster, to other sites and to subscribers, by the rules and limits of `raftctl doctor`.
+
+import { age, duration, many } from './format.js';
+import { raftctl, visible } from './shell.js';
+
+const SITE_LAG_MS = 60_000;
+const SITE_CLOCK_MS = 1000;
+const SUBSCRIPTION_LAG_S = 600;
+const FAILING_S = 3600;
+const SHARE_OF_HOLD = 0.8;
+
+/** @param sites the response to `GET /v1/sites` */
+export function siteFindings(add, { items, unlinked, backlogLimitMs }) {
+  for (const name of unlinked) {
+    add(
+      'warning',
+      `unlinked-${name}`,
+      `Tables are shared with ${name}, which is not linked, so their tombstones are kept.`,
+      'Link it, or remove it with --lost if it is lost for good.',
+      `${raftctl('site add', name)} URL`,
+    );
+  }
+  for (const site of items) {
+    const { name } = site;
+    const warn = (id, what, todo, run = 'raftctl site list') => add('warning', `site-${id}-${name}`, what, todo, run);
+    if (site.waits && site.reason !== 'starting') {
+      warn('waits', `The link to ${name} waits: ${site.waits}`, 'Both sites go on by themselves.');
+    } else if (!site.waits && site.lagMs > SITE_LAG_MS) {
+      warn('lag', `Writes of ${name} arrive ${age(site.lagMs)} late.`, 'See whether the link catches up.');
+    }
+    if (site.comparison?.differing > 0) {
+      const what = `${name} and this site differ in ${many(site.comparison.differing, 'row')}.`;
+      warn('differs', what, 'Compare them again.', raftctl('site compare', name));
+    }
+    if (site.refused?.length > 0) {
+      warn('rejects', `${name} does not share ${site.refused.join(', ')} with this site.`, `Ask ${name} why.`);
+    }
+    if (site.backlogMs > backlogLimitMs / 2) {
+      const what = `${name} has not confirmed the last ${age(site.backlogMs)}.`;
+      warn('backlog', what, `After ${age(backlogLimitMs)} it has to compare all shared tables.`);
+    }
+    if (Math.abs(site.clockOffsetMs) > SITE_CLOCK_MS) {
+      const way = site.clockOffsetMs > 0 ? 'ahead' : 'behind';
+      const what = `The clock of ${name} is ${duration(Math.abs(site.clockOffsetMs))} ${way}.`;
+      warn('clock', what, 'Set the clocks: they decide conflicts.');
+    }
+  }
+}
+
+/** @param subscriptions the response to `GET /v1/subscriptions` */
+export function subscriptionFindings(add, { items }) {
+  for (const { name, state, reason, failingSeconds, lastFailure, lag, held, dead } of items) {
+    const found = (level, id, what, todo, verb) =>
+      add(
+        level,
+        `subscription-${id}-${name}`,
+        visible(`The subscription ${name} ${what}`),
+        todo,
+        raftctl(`subscription ${verb}`, name),
+      );
+    if (state === 'lost') {
+      const todo = 'Replay it with --from 0 for all rows, or with --from now.';
+      found('critical', 'state', `has lost history and delivers nothing: ${reason}`, todo, 'replay');
+    } else if (state === 'paused') {
+      found('warning', 'state', `is paused: ${reason}`, 'It holds history until it goes on.', 'resume');
+    } else if (failingSeconds > FAILING_S) {
+      const what = `has had no success for ${age(failingSeconds * 1000)}: ${lastFailure}`;
+      found('warning', 'state', what, 'Mend the receiver or the workers, and then retry at once.', 'resume');
+    } else if (lag.seconds > SUBSCRIPTION_LAG_S) {
+      found('warning', 'state', `is ${age(lag.seconds * 1000)} behind.`, 'See what slows it.', 'show');
+    }
+    if (held && held.seconds > held.limitSeconds * SHARE_OF_HOLD) {
+      const what = `loses history in ${age((held.limitSeconds - held.seconds) * 1000)}.`;
+      found('critical', 'hold', what, 'Let it catch up, or raise its hold.', 'show');
+    }
+    if (dead > 0) {
+      found('warning', 'dead', `has ${many(dead, 'dead letter')}.`, 'Deliver them again, or discard them.', 'dead');
+    }
+  }
+}
