@@ -75,7 +75,7 @@ internal sealed class Script : HttpMessageHandler
 
     protected override async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
     {
-        if (request.RequestUri!.AbsolutePath == "/livez")
+        if (request.RequestUri!.AbsolutePath == "/readyz")
         {
             return Response(200, "ok", "text/plain", []);
         }

@@ -52,6 +52,18 @@ public sealed class SilenceTests : NodeTests
     }
 
     [Fact]
+    public async Task Lock_wait_leaves_a_node_that_responds_but_has_no_leader()
+    {
+        await using var cutOff = await Node.Http.TestNode.LeaderAsync();
+        cutOff.Consensus.LoseLeader();
+        using var client = new RaftClusterClient(ClientOptions with { Endpoints = [cutOff.Self.Url, Url] });
+
+        await using var held = await client.Locks.AcquireAsync("l", Long, Cancellation);
+
+        Assert.Equal(held.Owner, (await Client.Locks.GetAsync("l", cancellation: Cancellation))!.Owner);
+    }
+
+    [Fact]
     public async Task Node_is_not_silent_while_no_other_node_answers()
     {
         var time = new VirtualTime(jumps: false);

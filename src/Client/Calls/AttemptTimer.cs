@@ -88,7 +88,7 @@ internal sealed class AttemptTimer : IDisposable
         var isQuiet = Time.GetElapsedTime(movedAt) >= _monitor.Interval;
         if (isWatched && isQuiet && _monitor.Check(_endpoint) && _limits.LeavesSilentNode)
         {
-            Reason = "it fell silent";
+            Reason = "it fell silent, or is cut off from the others";
             End();
             return;
         }

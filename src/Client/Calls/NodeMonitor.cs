@@ -5,11 +5,14 @@ namespace RaftCluster.Client;
 
 /// <summary>
 /// Tells a silent node from a slow one, for all calls of a client. A node is silent when it leaves a probe unanswered
-/// while another node answers one. So a slow link, or a pause of this process, makes no node silent.
+/// while another node answers one. So a slow link, or a pause of this process, makes no node silent. A node that has
+/// lost its leader while another one has a leader is cut off, and counts as silent too: it would keep a wait for ever.
 /// </summary>
 /// <remarks>It has no timer: attempts that wait drive it, so an idle client and a quick call send no probe.</remarks>
 internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker http)
 {
+    private const int LongestProbeResponse = 64 << 10;
+
     private static readonly TimeSpan _probeTimeout = TimeSpan.FromSeconds(5);
 
     private readonly ConcurrentDictionary<Uri, Node> _nodes = new();
@@ -46,7 +49,7 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
     /// <summary>Whether new calls are to avoid a node. Asking probes it, so that its return is noticed.</summary>
     internal bool IsAvoided(Uri endpoint)
     {
-        if (!_hasSeenSilence || NodeAt(endpoint) is not { IsSilent: true } node)
+        if (!_hasSeenSilence || NodeAt(endpoint) is not { IsGivenUp: true } node)
         {
             return false;
         }
@@ -60,52 +63,70 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
     internal bool Check(Uri endpoint)
     {
         var node = NodeAt(endpoint);
-        long suspectedAt;
+        Probe(node, unlessSince: null);
+        if (node.IsGivenUp)
+        {
+            return true;
+        }
+
+        if (SuspectedAt(node) is { } suspectedAt && !IsRecent(suspectedAt))
+        {
+            var overdueAt = suspectedAt + (long)(Interval.TotalSeconds * _time.TimestampFrequency);
+            // The slower the witness was, the longer the suspect has had.
+            if (HasWitness(node, overdueAt, probe => _time.GetElapsedTime(probe.SentAt) >= probe.Duration * 3))
+            {
+                lock (_gate)
+                {
+                    node.IsSilent = node.IsSuspect;
+                }
+            }
+        }
+        else if (node.Answered is { HasLeader: false } own && IsRecent(own.SentAt)
+            && HasWitness(node, own.SentAt, static probe => probe.HasLeader))
+        {
+            node.IsCutOff = true;
+        }
+
+        if (node.IsGivenUp)
+        {
+            _hasSeenSilence = true;
+        }
+
+        return node.IsGivenUp;
+    }
+
+    /// <summary>When the node was first found not to have been heard for an interval; null while it is heard.</summary>
+    private long? SuspectedAt(Node node)
+    {
         lock (_gate)
         {
-            if (!node.IsSuspect)
+            if (!node.IsSuspect && !IsRecent(Volatile.Read(ref node.HeardAt)))
             {
-                if (IsRecent(Volatile.Read(ref node.HeardAt)))
-                {
-                    return false;
-                }
-
                 node.SuspectedAt = _time.GetTimestamp();
                 node.IsSuspect = true;
             }
 
-            suspectedAt = node.SuspectedAt;
+            return node.IsSuspect ? node.SuspectedAt : null;
         }
-
-        Probe(node, unlessSince: null);
-        if (!node.IsSilent && !IsRecent(suspectedAt))
-        {
-            AskWitnesses(node, suspectedAt + (long)(Interval.TotalSeconds * _time.TimestampFrequency));
-        }
-
-        return node.IsSilent;
     }
 
-    /// <summary>Only a probe that began after the suspect's was overdue shows that this side is not at fault.</summary>
-    private void AskWitnesses(Node suspect, long overdueAt)
+    /// <summary>Whether another node shows that the fault is the suspect's, by a probe from a given time on.</summary>
+    private bool HasWitness(Node suspect, long since, Func<AnsweredProbe, bool> shows)
     {
-        foreach (var endpoint in options.Endpoints.Where(other => other != suspect.Endpoint))
+        var isShown = false;
+        foreach (var witness in options.Endpoints.Where(other => other != suspect.Endpoint).Select(NodeAt))
         {
-            var witness = NodeAt(endpoint);
-            if (witness.Answered is not { } probe || probe.SentAt < overdueAt)
+            if (witness.Answered is { } probe && probe.SentAt >= since)
             {
-                Probe(witness, unlessSince: overdueAt);
+                isShown |= shows(probe);
             }
-            else if (_time.GetElapsedTime(probe.SentAt) >= probe.Duration * 3)
+            else
             {
-                // The slower the witness was, the longer the suspect has had.
-                lock (_gate)
-                {
-                    suspect.IsSilent = suspect.IsSuspect;
-                    _hasSeenSilence = true;
-                }
+                Probe(witness, unlessSince: since);
             }
         }
+
+        return isShown;
     }
 
     /// <summary>Sends one probe at a time, and one in an interval.</summary>
@@ -133,14 +154,20 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
         try
         {
             using var timeout = new CancellationTokenSource(_probeTimeout + Interval, _time);
-            using var request = Requests.Message(options, HttpMethod.Get, node.Endpoint, "/livez");
-            // Any response will do: a node that rejects the probe is there.
+            using var request = Requests.Message(options, HttpMethod.Get, node.Endpoint, "/readyz?exclude=store");
             using var response = await http.SendAsync(request, timeout.Token);
-            if (response.StatusCode is not (HttpStatusCode.BadGateway or HttpStatusCode.GatewayTimeout))
+            // A node that is not ready, or rejects the probe, is there. A proxy may speak for one that is not.
+            if (response.StatusCode is HttpStatusCode.BadGateway or HttpStatusCode.GatewayTimeout)
             {
-                node.Answered = new AnsweredProbe(node.ProbedAt, _time.GetElapsedTime(node.ProbedAt));
-                Heard(node.Endpoint);
+                return;
             }
+
+            await response.Content.LoadIntoBufferAsync(LongestProbeResponse, timeout.Token);
+            var checks = await response.Content.ReadAsStringAsync(timeout.Token);
+            var hasLeader = !checks.Contains("[-]leader:", StringComparison.Ordinal);
+            node.Answered = new AnsweredProbe(node.ProbedAt, _time.GetElapsedTime(node.ProbedAt), hasLeader);
+            node.IsCutOff &= !hasLeader;
+            Heard(node.Endpoint);
         }
         catch (Exception)
         {
@@ -159,7 +186,7 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
 
     private Node NodeAt(Uri endpoint) => _nodes.GetOrAdd(endpoint, static at => new Node(at));
 
-    private sealed record AnsweredProbe(long SentAt, TimeSpan Duration);
+    private sealed record AnsweredProbe(long SentAt, TimeSpan Duration, bool HasLeader);
 
     private sealed class Node(Uri endpoint)
     {
@@ -169,8 +196,11 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
         internal bool IsProbed;
         internal volatile bool IsSuspect;
         internal volatile bool IsSilent;
+        internal volatile bool IsCutOff;
         internal volatile AnsweredProbe? Answered;
 
         internal Uri Endpoint => endpoint;
+
+        internal bool IsGivenUp => IsSilent || IsCutOff;
     }
 }

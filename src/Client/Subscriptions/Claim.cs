@@ -123,6 +123,12 @@ internal sealed class Claim : IAsyncDisposable
         {
             await _ended.CancelAsync();
             await _keeping;
+            if (BlockingCalls.IsOn)
+            {
+                // An extension was under way, and the worker must not go on on its thread.
+                await Task.Yield();
+            }
+
             lock (_lock)
             {
                 var hasFailed = _open.ToLookup(open => open.Value && !Stopping.IsCancellationRequested);
@@ -147,9 +153,16 @@ internal sealed class Claim : IAsyncDisposable
     {
         try
         {
-            using var timer = new PeriodicTimer(_term / 3, Time);
-            while (await timer.WaitForNextTickAsync(_ended.Token) && !Lost.IsCancellationRequested)
+            var pause = _term / 3;
+            while (true)
             {
+                await Task.Delay(pause, _calls.Dispatcher.RenewalTime, _ended.Token).ConfigureAwait(false);
+                if (Lost.IsCancellationRequested)
+                {
+                    return;
+                }
+
+                var begun = Time.GetTimestamp();
                 _ = await SettleAsync(_ended.Token);
                 var asked = Time.GetTimestamp();
                 if (HasOpenEvents() && await SendAsync("extend", new Settlement(_id), _ended.Token))
@@ -157,6 +170,9 @@ internal sealed class Claim : IAsyncDisposable
                     var left = _term - Time.GetElapsedTime(asked);
                     _lost.CancelAfter(left > TimeSpan.Zero ? left : TimeSpan.Zero);
                 }
+
+                var rest = (_term / 3) - Time.GetElapsedTime(begun);
+                pause = rest > TimeSpan.Zero ? rest : TimeSpan.Zero;
             }
         }
         catch (OperationCanceledException)

@@ -60,6 +60,7 @@ public sealed partial class EveryEndpointInputTests
         ["query op"] = ["", "snapshot", "insert,x"],
         ["query leaderless"] = ["maybe"],
         ["query verbose"] = ["maybe"],
+        ["query reports"] = ["maybe"],
         ["query n"] = ["0", "x"],
         ["query conflicts"] = ["maybe"],
         ["query accept-loss"] = ["maybe"],
