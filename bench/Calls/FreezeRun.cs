@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Reflection;
+using RaftCluster.Client;
 using RaftCluster.Testing;
 
 namespace RaftCluster.Bench.Calls;
@@ -46,7 +47,8 @@ internal static class FreezeRun
         var victim = isLeader ? leader : cluster.Nodes.First(node => node != leader);
         Uri[] others = [.. cluster.Nodes.Where(node => node != victim).Select(node => node.Endpoint)];
         var name = $"r{Guid.NewGuid():N}";
-        await cluster.Client.Subscriptions[name].DefineAsync(new() { Table = "kv", Prefix = $"{name}/changes/" }, stop);
+        var changes = new SubscriptionDefinition { Table = "kv", Prefix = $"{name}/changes/" };
+        await cluster.Client.Subscriptions[name].DefineAsync(changes, stop);
         List<Gap> gaps;
         await using (var callers = new Callers(name, [victim.Endpoint, .. others], others))
         {
