@@ -72,6 +72,9 @@ public static class EntryFormats
     /// <summary>The oldest format that has <see cref="Operation.Patch.Missing"/>.</summary>
     public const byte OfPatchedDefaults = 5;
 
+    /// <summary>The oldest format that has <see cref="Operation.Add.Hides"/>.</summary>
+    public const byte OfHiddenSummands = 6;
+
     /// <summary>The oldest format whose readers know a table's default <c>ttl</c>.</summary>
     public const byte OfDefaultTtl = 5;
 

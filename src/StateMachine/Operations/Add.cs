@@ -4,6 +4,19 @@ using RaftCluster.StateMachine.Json;
 
 namespace RaftCluster.StateMachine;
 
+/// <summary>Which stored values of a column reads do not show, because a dropped column of its name left them.</summary>
+public enum HiddenValues
+{
+    /// <summary>None.</summary>
+    None = 0,
+
+    /// <summary>All but numbers and null.</summary>
+    OtherTypes = 1,
+
+    /// <summary>All but numbers.</summary>
+    OtherTypesAndNull = 2,
+}
+
 public abstract partial record Operation
 {
     /// <summary>
@@ -24,13 +37,18 @@ public abstract partial record Operation
         bool MustExist = false,
         ReadOnlyMemory<byte> Missing = default) : Operation(Table)
     {
+        private const int HidesShift = 3;
+
         private static readonly byte[] NoObject = "{}"u8.ToArray();
+
+        /// <summary>The values of the member that count as missing.</summary>
+        public HiddenValues Hides { get; init; }
 
         internal override OperationKind Kind => OperationKind.Add;
 
         internal override string Label => "add";
 
-        internal override byte Format => FormatOf(Key);
+        internal override byte Format => Hides == HiddenValues.None ? FormatOf(Key) : EntryFormats.OfHiddenSummands;
 
         internal override bool Grows => true;
 
@@ -39,19 +57,24 @@ public abstract partial record Operation
 
         internal static Add Read(scoped ref SpanReader reader)
         {
-            var flags = reader.ReadFlags(3);
+            var flags = reader.ReadFlags(5);
+            reader.Require(flags >> HidesShift <= (int)HiddenValues.OtherTypesAndNull, "flags are unknown");
             return new Add(
                 reader.ReadTable(),
                 reader.ReadKey(),
                 (flags & 1) == 0 ? null : reader.ReadColumn(),
                 reader.Slice(reader.U16("amount length"), "amount").ToArray(),
                 MustExist: (flags & 2) != 0,
-                (flags & 4) == 0 ? default : reader.Slice(reader.U16("missing length"), "what is missing").ToArray());
+                (flags & 4) == 0 ? default : reader.Slice(reader.U16("missing length"), "what is missing").ToArray())
+            {
+                Hides = (HiddenValues)(flags >> HidesShift),
+            };
         }
 
         internal override void Write(ByteWriter writer)
         {
-            writer.WriteFlags(Column is not null, MustExist, !Missing.IsEmpty);
+            var flags = (Column is null ? 0 : 1) | (MustExist ? 2 : 0) | (Missing.IsEmpty ? 0 : 4);
+            writer.U8((byte)(flags | ((int)Hides << HidesShift)));
             writer.WriteTable(Table);
             writer.WriteKey(Key.Span);
             if (Column is not null)
@@ -108,7 +131,7 @@ public abstract partial record Operation
                 return null;
             }
 
-            var isThere = json.RootElement.TryGetProperty(column, out var member);
+            var isThere = json.RootElement.TryGetProperty(column, out var member) && !IsHidden(member.ValueKind);
             var number = isThere && member.ValueKind != JsonValueKind.Null
                 ? System.Runtime.InteropServices.JsonMarshal.GetRawUtf8Value(member)
                 : isThere || row is null || Missing.IsEmpty ? "0"u8
@@ -129,6 +152,13 @@ public abstract partial record Operation
                 ? new OperationResult.Added(sum, version)
                 : null;
         }
+
+        private bool IsHidden(JsonValueKind kind) => kind switch
+        {
+            JsonValueKind.Number => false,
+            JsonValueKind.Null => Hides == HiddenValues.OtherTypesAndNull,
+            _ => Hides != HiddenValues.None,
+        };
 
         private byte[]? Sum(Overlay rows, ReadOnlySpan<byte> number, string otherwise)
         {

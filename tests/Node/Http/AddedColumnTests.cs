@@ -41,6 +41,25 @@ public sealed class AddedColumnTests
         Assert.Equal("""{"d":1,"b":2}""", await ColumnAsync(node, "a"));
     }
 
+    [Theory]
+    [InlineData("\"text\"")]
+    [InlineData("null")]
+    public async Task Add_goes_on_from_the_default_that_hides_an_old_value(string hidden)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        node.Consensus.StateVersion = EntryFormats.OfHiddenSummands;
+        await node.WriteAsync(
+            "PUT", Table, """{"columns":[{"name":"n","type":"number"},{"name":"h","type":"string","nullable":true}]}""");
+        await node.SetAsync("a", $$"""{"n":1,"h":{{hidden}}}""");
+        await node.WriteAsync("PUT", Table, Before);
+        await node.WriteAsync(
+            "PUT", Table, """{"columns":[{"name":"n","type":"number"},{"name":"h","type":"number","default":10}]}""");
+
+        await node.WriteAsync("POST", "/v1/txn", """{"then":[{"op":"add","table":"t","key":"a","column":"h"}]}""");
+
+        Assert.Equal("11", await ColumnAsync(node, "a"));
+    }
+
     private static async Task<TestNode> StartWithOldRowsAsync(int version)
     {
         var node = await TestNode.LeaderAsync();

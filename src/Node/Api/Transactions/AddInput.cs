@@ -38,7 +38,14 @@ internal sealed class AddInput(OperationHead head, Operation.Add stated) : Opera
             return null;
         }
 
-        bound = stated with { MustExist = !table.Definition.MayHaveOnly(column), Missing = table.Definition.EarlierOf(column) };
+        // No add may raise the state version.
+        var knowsHidden = moment.StateVersion >= EntryFormats.OfHiddenSummands;
+        bound = stated with
+        {
+            MustExist = !table.Definition.MayHaveOnly(column),
+            Missing = table.Definition.EarlierOf(column),
+            Hides = knowsHidden ? HiddenIn(table.Definition, column) : HiddenValues.None,
+        };
         return CheckSummand(table.Definition, column);
     }
 
@@ -65,6 +72,15 @@ internal sealed class AddInput(OperationHead head, Operation.Add stated) : Opera
 
         return JsonText.Of(by);
     }
+
+    /// <summary>A column that was added to a table is nullable, or has a value for earlier rows.</summary>
+    private static HiddenValues HiddenIn(TableDefinition definition, string column) =>
+        (definition.PlaceOf(column) is >= 0 and var at ? definition.Columns[at] : null) switch
+        {
+            { Type: ColumnType.Number, Nullable: true } => HiddenValues.OtherTypes,
+            { Type: ColumnType.Number, Earlier: not null } => HiddenValues.OtherTypesAndNull,
+            _ => HiddenValues.None,
+        };
 
     private static Fault? CheckSummand(TableDefinition definition, string column)
     {
