@@ -21,9 +21,9 @@ internal sealed class BegunTables(string data)
     /// <summary>Adds tables; they are on the disk when this returns.</summary>
     public void Add(IEnumerable<long> more) => Change(tables => tables.UnionWith(more.Select(Name)));
 
-    /// <summary>Removes the tables that were made after a revision.</summary>
-    public void RemoveAfter(long revision) => Change(tables => tables.RemoveWhere(
-        name => long.TryParse(name, CultureInfo.InvariantCulture, out var table) && table > revision));
+    /// <summary>Removes some tables.</summary>
+    public void Remove(Func<long, bool> isLost) => Change(tables => tables.RemoveWhere(
+        name => long.TryParse(name, CultureInfo.InvariantCulture, out var table) && isLost(table)));
 
     private void Change(Action<HashSet<string>> change) => Use(tables =>
     {

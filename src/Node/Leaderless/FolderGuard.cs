@@ -54,7 +54,7 @@ internal sealed partial class FolderGuard(
         var copy = own.Open();
         if (sender is not null && copy.Lacks(sender.Yours))
         {
-            var isFirst = await copy.RenewAsync(sender.Yours.Disk).ConfigureAwait(false);
+            var isFirst = await copy.RenewAsync(sender.Yours).ConfigureAwait(false);
             layouts.Reset();
             if (isFirst)
             {

@@ -5,7 +5,7 @@ namespace RaftCluster.Node.Leaderless;
 
 /// <summary>How far a replica has written. A folder that lacks a mark which it once showed was set back.</summary>
 /// <param name="Disk">The replica's id.</param>
-/// <param name="Run">The random id that it drew when it was opened.</param>
+/// <param name="Run">The id that it drew when it was opened. Later runs have higher ones.</param>
 /// <param name="Position">The last entry of its log that changed rows in that run; 0 for none.</param>
 internal readonly record struct FolderMark(ulong Disk, ulong Run, long Position)
 {

@@ -10,6 +10,7 @@ internal sealed partial class LocalCopy
     private const int MaxDrops = 64;
 
     private static readonly byte[] _runsName = "runs"u8.ToArray();
+    private static readonly byte[] _bornName = "born"u8.ToArray();
     private static readonly byte[] _marksName = "marks"u8.ToArray();
     private static readonly byte[] _unheardName = "unheard"u8.ToArray();
     private static readonly byte[] _droppedName = "dropped"u8.ToArray();
@@ -17,6 +18,9 @@ internal sealed partial class LocalCopy
     /// <summary>The last times that the folder was opened, the oldest first.</summary>
     private FolderRun[] _runs = [];
     private long _written;
+
+    /// <summary>Above the ids of all runs that this node's earlier disks had.</summary>
+    private ulong _born;
 
     /// <summary>How far it has written. All of that is on the disk.</summary>
     public FolderMark Mark => new(Origin, _runs[^1].Id, Volatile.Read(ref _written));
@@ -30,12 +34,13 @@ internal sealed partial class LocalCopy
     /// <summary>The last tables whose requests it has rejected because they are dropped.</summary>
     public long[] Dropped => MemoryMarshal.Cast<byte, long>(_store.FindNote(_droppedName)).ToArray();
 
-    /// <summary>Whether this replica once showed a mark, and the folder lacks writes from before that mark.</summary>
+    /// <summary>Whether this node once showed a mark, and the folder lacks writes from before that mark.</summary>
     public bool Lacks(FolderMark mark)
     {
         if (mark.Disk != Origin)
         {
-            return false;
+            // Another disk has served this node after this one was made.
+            return mark.Position > 0 && mark.Run > Volatile.Read(ref _born);
         }
 
         // A run that the folder does not know is older than all that it knows, or it was lost.
@@ -65,17 +70,17 @@ internal sealed partial class LocalCopy
     /// Goes on as a new disk that has the old one's rows. It counts for no read until it is filled, and no stamp
     /// claims to have seen the writes that it has lost.
     /// </summary>
-    /// <param name="disk">The id that is to end. Nothing happens if it has ended already.</param>
-    /// <returns>Whether this call has ended it.</returns>
-    public async Task<bool> RenewAsync(ulong disk)
+    /// <param name="mark">The mark that it lacks. Nothing happens if it was renewed for that already.</param>
+    /// <returns>Whether this call has renewed it.</returns>
+    public async Task<bool> RenewAsync(FolderMark mark)
     {
         var isRenewed = false;
         await EnqueueAsync([], () =>
         {
-            isRenewed = Origin == disk;
+            isRenewed = Lacks(mark);
             if (isRenewed)
             {
-                Renew();
+                Renew(Math.Max(NewRunId(), Math.Max(mark.Run, _runs[^1].Id)));
             }
         }).ConfigureAwait(false);
         return isRenewed;
@@ -83,14 +88,19 @@ internal sealed partial class LocalCopy
 
     private static byte[] NewId() => BitConverter.GetBytes(Random.Shared.NextInt64(1, long.MaxValue));
 
+    /// <summary>The time in milliseconds, above 20 random bits.</summary>
+    private static ulong NewRunId() =>
+        (ulong)((TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds() << 20) | Random.Shared.NextInt64(1 << 20));
+
     private void NoteDropped(long[] tables) => Note(_droppedName, MemoryMarshal.AsBytes(tables.AsSpan()).ToArray());
 
-    private void Renew()
+    private void Renew(ulong born)
     {
         var origin = NewId();
         var tables = _tables.States.Keys.Aggregate(_tables, (all, table) => all.With(table, Completeness.Incomplete));
         var entry = new CopyEntry();
         entry.Add(CopyChange.Note, _originName, origin);
+        entry.Add(CopyChange.Note, _bornName, BitConverter.GetBytes(born));
         entry.Add(CopyChange.Note, _tablesName, tables.Encode());
         foreach (var table in tables.States.Keys.Where(table => LayoutOf(table) is not null))
         {
@@ -106,6 +116,7 @@ internal sealed partial class LocalCopy
 
         Store(entry);
         _tables = tables;
+        Volatile.Write(ref _born, born);
         Origin = BitConverter.ToUInt64(origin);
     }
 
@@ -117,7 +128,7 @@ internal sealed partial class LocalCopy
     {
         _tables = CopiedTables.Read(_store.FindNote(_tablesName));
         var earlier = MemoryMarshal.Cast<byte, FolderRun>(_store.FindNote(_runsName)).ToArray();
-        _runs = [.. earlier.TakeLast(MaxRuns - 1), new FolderRun(BitConverter.ToUInt64(NewId()), _log.LastIndex)];
+        _runs = [.. earlier.TakeLast(MaxRuns - 1), new FolderRun(NewRunId(), _log.LastIndex)];
         var entry = new CopyEntry();
         entry.Add(CopyChange.Note, _runsName, MemoryMarshal.AsBytes(_runs.AsSpan()));
         if (_store.FindNote(_originName) is not { } origin)
@@ -127,7 +138,14 @@ internal sealed partial class LocalCopy
             entry.Add(CopyChange.Note, _unheardName, [1]);
         }
 
+        if (_store.FindNote(_bornName) is not { } born)
+        {
+            born = BitConverter.GetBytes(_runs[^1].Id);
+            entry.Add(CopyChange.Note, _bornName, born);
+        }
+
         Store(entry);
+        _born = BitConverter.ToUInt64(born);
         Origin = BitConverter.ToUInt64(origin);
         IsUnheard = _store.FindNote(_unheardName) is [1];
     }

@@ -146,7 +146,10 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
             await copy.ChangeAsync(kept => kept.Without(table)).ConfigureAwait(false);
         }
 
-        _begun.RemoveAfter(revision);
+        // The folder may have replaced one with which this node has acknowledged writes in a table of the cluster.
+        var served = definitions.OfVoters.Where(_ => holders.Holders.Others.Any())
+            .Select(table => table.Created).ToList();
+        _begun.Remove(table => table > revision && !served.Contains(table));
         NoteLosses();
     }
 

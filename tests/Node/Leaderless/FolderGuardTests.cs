@@ -81,6 +81,24 @@ public sealed class FolderGuardTests
     }
 
     [Fact]
+    public async Task Folder_from_before_a_new_disk_is_noticed()
+    {
+        await using var copies = TestCopies.Start(2);
+        await copies[1].PutAsync("k", "1", _all);
+        var disk = copies[2].Node.Own.Open().Origin;
+        var setBack = await copies[2].SaveFolderAsync();
+        await copies[2].LoseDiskAsync();
+        copies[2].Begin();
+        await Eventually.HoldsAsync("it is filled", () => copies[2].Node.Incomplete == 0);
+        await copies[1].PutAsync("k", "2", _all);
+
+        await setBack();
+        await copies[2].GetAsync("k");
+
+        Assert.NotEqual(disk, copies[2].Node.Own.Open().Origin);
+    }
+
+    [Fact]
     public async Task Folder_that_has_lost_nothing_stays_the_same_disk()
     {
         await using var copies = TestCopies.Start(2);
@@ -103,11 +121,14 @@ public sealed class FolderGuardTests
     {
         await using var copies = TestCopies.Start(3);
         await copies[1].PutAsync("k", "{}", _all);
+        await Task.WhenAll(copies.Nodes.Select(node => node.StopAsync()));
+        copies.SetVoters([1]);
 
-        await RecoverAsync(copies, copies[1].Table.Created + fork, 1, 2, 3);
+        await RecoverAsync(copies, copies[1].Store.Applied.Revision + fork, 1, 2, 3);
         await Eventually.HoldsAsync(
             "all count", TimeSpan.Zero,
-            async () => await copies[2].GetAsync("k", _all) is RowOutcome.Found or RowOutcome.Absent);
+            async () => await copies[2].GetAsync("k", _all) is RowOutcome.Found or RowOutcome.Absent
+                && await copies[3].GetAsync("k", _all) is RowOutcome.Found or RowOutcome.Absent);
 
         Assert.Equal(expected, await copies[2].ValueAsync("k", _all));
         Assert.Equal(
