@@ -53,6 +53,7 @@ internal static class FaultList
         new SecondMajorityFault(
             "lose-disk-isolated", "a leader that was cut off meets a node that has lost its disk since", pauses: false),
         new LostDiskFault("lose-copy", "a node comes back without its copy of the tables without a leader, and is cut off at first", isWhole: false),
+        new OldCopyFault("old-copy", "a node starts on an old copy of its tables without a leader, after deletes"),
         new StaleCopyFault("stale-copy", "a node misses writes without a leader, and is cut off at first when it comes back"),
         new PartialWriteFault("partial-write", "a write without a leader reaches one copy; majorities with and without that copy are read"),
         new LateCopyFault("late-copy", "frames between copies arrive when their rows are deleted and forgotten"),

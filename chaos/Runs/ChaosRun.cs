@@ -2,6 +2,7 @@ using RaftCluster.Chaos.Checks;
 using RaftCluster.Chaos.Cluster;
 using RaftCluster.Chaos.Faults;
 using RaftCluster.Chaos.History;
+using RaftCluster.Chaos.Leaderless;
 using RaftCluster.Chaos.Network;
 using RaftCluster.Chaos.Subscriptions;
 using RaftCluster.Chaos.Workloads;
@@ -286,6 +287,12 @@ internal sealed class ChaosRun : IAsyncDisposable
         Phase = "waiting for subscriptions";
         await subscribers.CatchUpAsync();
         await new Ending(Context, load, world).RunAsync(doing => Phase = doing);
+        Phase = "recovering the tables without a leader";
+        await using (var rejoined = new CopyRecovery(Context, new Random(_asked.Seed)))
+        {
+            await rejoined.RunAsync();
+        }
+
         Phase = "restoring backups";
         await backups.RestoreAllAsync();
         Phase = "recovering a node's folder";

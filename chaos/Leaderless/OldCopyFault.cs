@@ -1,0 +1,85 @@
+using RaftCluster.Chaos.Checks;
+using RaftCluster.Chaos.Cluster;
+using RaftCluster.Chaos.Faults;
+using RaftCluster.Chaos.History;
+
+namespace RaftCluster.Chaos.Leaderless;
+
+/// <summary>
+/// A node's folder of the tables without a leader is copied, and some of its rows are deleted. Then the node starts on
+/// the copy: at once, or when the tombstones are forgotten.
+/// </summary>
+internal sealed class OldCopyFault(string name, string what) : Fault(name, what)
+{
+    private const int Rows = 8;
+
+    /// <summary>Some sweeps.</summary>
+    private static readonly TimeSpan _forgotten = TimeSpan.FromSeconds(12);
+    private static readonly TimeSpan _bound = TimeSpan.FromSeconds(90);
+
+    /// <inheritdoc/>
+    public override bool TakesLong => true;
+
+    /// <inheritdoc/>
+    public override int LeastNodes => 3;
+
+    /// <inheritdoc/>
+    public override async Task RunAsync(FaultContext context, Random chance, TimeSpan hold, FaultReport report)
+    {
+        var node = context.Nodes[chance.Next(context.Nodes.Count)];
+        var folder = Path.Combine(context.Group.DataOf(node), "leaderless");
+
+        // It takes all nodes, since the old folder is noticed only by those that remember a later state.
+        using var claim = context.Claim(context.Nodes);
+        if (claim is null || context.Rotten is not null || !Directory.Exists(folder))
+        {
+            report.Skip("a node is in another fault's hands, a disk can't be trusted, or there is no such folder");
+            return;
+        }
+
+        report.Meets(node.Id);
+        var old = Path.Combine(context.Folder, $"{node.Id}.old-copy");
+        var writers = Enumerable.Range(0, Rows).Select(_ => new Witness(context.World, Workload.Deleted, node)).ToList();
+        await Task.WhenAll(writers.Select(writer => writer.WriteAsync("w=all")));
+        await KillAsync(node);
+        await Tool.RunAsync("cp", "-a", folder, old);
+        await Restart.RunAsync(context, [node], chance, report);
+        await Task.WhenAll(writers.Select(writer => Until.IsAsync(_forgotten, writer.DeleteAsync)));
+        await context.HoldAsync(chance.Next(2) == 0 ? hold : _forgotten);
+
+        await KillAsync(node);
+        Directory.Delete(folder, recursive: true);
+        await Tool.RunAsync("mv", old, folder);
+        await Tool.RunAsync("sync", "-f", folder);
+        report.TookEffect($"{node.Id} started on an old copy of its replicas");
+        node.Start();
+        if (!await Until.IsAsync(_bound, () => IsBackAsync(node)))
+        {
+            context.Violate(new Violation(
+                Promise.CopiesConverge, node.Id, $"a copy that is filled within {_bound.TotalSeconds} s", node.End));
+        }
+
+        await Task.WhenAll(writers.Select(writer => writer.ReadAsync(CopyClient.FromAll)));
+        writers.ForEach(writer => writer.Dispose());
+    }
+
+    /// <summary>Starts a node again that has ended over its old folder, and asks whether it is filled.</summary>
+    public static async Task<bool> IsBackAsync(NodeProcess node)
+    {
+        if (node.ExitCode == FailStops.Corrupt)
+        {
+            node.Start();
+        }
+
+        // The first request waits until the node has met another one.
+        return await PlacementCalls.GetAsync(node, Workload.Deleted, "rows?limit=1") is not null
+            && await CopyAudit.IsCompleteAsync(node)
+            && await PlacementCalls.SendAsync(node, "GET", "/readyz") is { Status: 200 };
+    }
+
+    private static Task KillAsync(NodeProcess node)
+    {
+        node.Kill();
+        return node.GoneAsync();
+    }
+}
