@@ -82,7 +82,7 @@ internal static class Proposals
             var proposal = !held && change.RemovesMany
                 && node.MemoryForWrites.IsLarge(node.Store, transaction.Span)
                 ? await node.MemoryForWrites.ProposeInTurnAsync(node, transaction, key, options, deadline.Token)
-                : await ProposeAsync(request, change, Frame(key, options, transaction), held, deadline.Token);
+                : await ProposeAsync(request, change, Frame(key, options, transaction), held, deadline);
             if (proposal is Proposal.TooNew && change.TryOlder())
             {
                 held = false;
@@ -145,10 +145,10 @@ internal static class Proposals
 
     /// <summary>A batch has taken one turn for all its items.</summary>
     private static ValueTask<Proposal> ProposeAsync(
-        RequestContext request, Change change, ReadOnlyMemory<byte> framed, bool held, CancellationToken cancellation) =>
+        RequestContext request, Change change, ReadOnlyMemory<byte> framed, bool held, Deadline deadline) =>
         change is BatchItem
-            ? request.Node.Consensus.ProposeAsync(framed, request.Options.Durability, cancellation, held)
-            : request.Node.WriteTurns.ProposeAsync(request, framed, cancellation);
+            ? request.Node.Consensus.ProposeAsync(framed, request.Options.Durability, deadline.Token, held)
+            : request.Node.WriteTurns.ProposeAsync(request, framed, deadline);
 
     private static bool IsTableChanged(Proposal proposal) =>
         proposal is Proposal.Done { Outcome: Outcome.Failed { Kind: FailureKind.TableChanged } };

@@ -32,10 +32,10 @@ internal sealed class WriteTurns
 
     /// <summary>Proposes a transaction on this node, in its turn.</summary>
     public ValueTask<Proposal> ProposeAsync(
-        RequestContext request, ReadOnlyMemory<byte> transaction, CancellationToken cancellation) =>
+        RequestContext request, ReadOnlyMemory<byte> transaction, Deadline deadline) =>
         IsNeeded(request, transaction.Length)
-            ? ProposeInTurnAsync(request, transaction, cancellation)
-            : request.Node.Consensus.ProposeAsync(transaction, request.Options.Durability, cancellation);
+            ? ProposeInTurnAsync(request, transaction, deadline)
+            : request.Node.Consensus.ProposeAsync(transaction, request.Options.Durability, deadline.Token);
 
     /// <summary>Has another node, which leads, propose transactions in their turn.</summary>
     public ValueTask<Proposal[]?> ProposeToAsync(
@@ -57,12 +57,12 @@ internal sealed class WriteTurns
     /// <param name="bytes">How long its transactions are.</param>
     /// <param name="propose">Proposes them, and must take no further turn.</param>
     /// <param name="timedOut">Makes the result when the turn does not come in time.</param>
-    /// <param name="cancellation">Cancelled when the request's time is over.</param>
+    /// <param name="deadline">How long the request may take.</param>
     public async ValueTask<T> RunAsync<T>(
-        RequestContext request, long bytes, Func<Task<T>> propose, Func<T> timedOut, CancellationToken cancellation)
+        RequestContext request, long bytes, Func<Task<T>> propose, Func<T> timedOut, Deadline deadline)
     {
         var cost = CostOf(request, bytes);
-        if (!await _queue.EnterAsync((request.Caller?.Name, cost > Large), cost, cancellation))
+        if (!await EnterAsync(request, cost, deadline))
         {
             return timedOut();
         }
@@ -88,14 +88,22 @@ internal sealed class WriteTurns
 
     private static long CostOf(RequestContext request, long bytes) => bytes + (request.Work * BytesPerRow);
 
+    /// <summary>Keeps a part of the time for the commit: a write that is rejected tells more than one that times out.</summary>
+    private async ValueTask<bool> EnterAsync(RequestContext request, long cost, Deadline deadline)
+    {
+        using var wait = Deadline.Start(deadline.Left * 0.75, request.Node.Time);
+        return await _queue.EnterAsync((request.Caller?.Name, cost > Large), cost, wait.Token);
+    }
+
     private ValueTask<Proposal> ProposeInTurnAsync(
-        RequestContext request, ReadOnlyMemory<byte> transaction, CancellationToken cancellation) =>
+        RequestContext request, ReadOnlyMemory<byte> transaction, Deadline deadline) =>
         RunAsync(
             request,
             transaction.Length,
-            () => request.Node.Consensus.ProposeAsync(transaction, request.Options.Durability, cancellation).AsTask(),
+            () => request.Node.Consensus.ProposeAsync(transaction, request.Options.Durability, deadline.Token)
+                .AsTask(),
             static () => new Proposal.Overloaded(),
-            cancellation);
+            deadline);
 
     private ValueTask<Proposal[]?> ProposeToInTurnAsync(
         RequestContext request,
@@ -109,5 +117,5 @@ internal sealed class WriteTurns
             () => request.Node.Consensus.ProposeToAsync(leader, transactions, deadline.LeftForLeader, deadline.Token)
                 .AsTask(),
             () => [.. transactions.Select(static _ => new Proposal.Overloaded())],
-            deadline.Token);
+            deadline);
 }

@@ -13,8 +13,11 @@ public sealed class TransactionWork(IRowReader rows)
     /// <summary>The limit of <see cref="Limited"/> for one request.</summary>
     public const long Maximum = 1_000_000;
 
-    /// <summary>So many conditions and rewrites are quick even on the longest rows.</summary>
-    public const int FewVisits = 8;
+    /// <summary>So many comparisons of bytes or numbers are quick even on the longest rows.</summary>
+    private const int FewVisits = 8;
+
+    /// <summary>Parsing or rewriting a long row is slow already once, and many requests share an entry.</summary>
+    private const int SlowVisit = FewVisits + 1;
 
     private const int BytesPerUnit = 2048;
     private const int ParsedBytesPerUnit = 256;
@@ -38,7 +41,8 @@ public sealed class TransactionWork(IRowReader rows)
 
     /// <summary>Whether some transactions could take long, with some rows. This reads none.</summary>
     public static bool MayTakeLong(IReadOnlyList<Transaction> transactions) =>
-        transactions.Any(WalksRanges) || transactions.Sum(static one => VisitsOf(one.If, one.Then, one.Else)) > FewVisits;
+        transactions.Any(WalksRanges)
+        || transactions.Sum(static one => VisitsOf(one.If, one.Then, one.Else)) > FewVisits;
 
     /// <summary>Counts a transaction, a row in each step. The caller stops when it has seen enough.</summary>
     public IEnumerable<bool> Add(Transaction transaction) => Add(transaction.If, transaction.Then, transaction.Else);
@@ -52,12 +56,16 @@ public sealed class TransactionWork(IRowReader rows)
 
     private static int VisitsOf(
         ImmutableArray<Condition> conditions, ImmutableArray<Operation> then, ImmutableArray<Operation> otherwise) =>
-        conditions.Length + then.Concat(otherwise).Sum(static operation => operation switch
+        conditions.Sum(static condition => IsParsed(condition) ? SlowVisit : 1)
+        + then.Concat(otherwise).Sum(static operation => operation switch
         {
             Operation.Choose choose => VisitsOf(choose.If, choose.Then, choose.Else),
-            Operation.Patch or Operation.Add or Operation.Append or Operation.Rewrite => 1,
+            Operation.Patch or Operation.Add or Operation.Append or Operation.Rewrite => SlowVisit,
             _ => 0,
         });
+
+    private static bool IsParsed(Condition condition) =>
+        condition.Subject is ConditionSubject.Column or ConditionSubject.ColumnOr;
 
     private static string TextOf(ReadOnlyMemory<byte> key) => Encoding.Latin1.GetString(key.Span);
 
@@ -68,13 +76,9 @@ public sealed class TransactionWork(IRowReader rows)
         ImmutableArray<Condition> conditions, ImmutableArray<Operation> then, ImmutableArray<Operation> otherwise) =>
         conditions.SelectMany(Add).Concat(then.Concat(otherwise).SelectMany(Add));
 
-    private IEnumerable<bool> Add(Condition condition)
-    {
-        var isParsed = condition.Subject is ConditionSubject.Column or ConditionSubject.ColumnOr;
-        return condition.End is { } end
-            ? WalkAll(condition.Table, new KeyRange(condition.Key, end))
-            : Visit(condition.Table, condition.Key, isParsed, growth: 0);
-    }
+    private IEnumerable<bool> Add(Condition condition) => condition.End is { } end
+        ? WalkAll(condition.Table, new KeyRange(condition.Key, end))
+        : Visit(condition.Table, condition.Key, IsParsed(condition), growth: 0);
 
     private IEnumerable<bool> Add(Operation operation) => operation switch
     {

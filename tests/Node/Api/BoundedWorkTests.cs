@@ -80,18 +80,23 @@ public sealed class BoundedWorkTests
     }
 
     [Fact]
-    public async Task Small_write_needs_no_turn_while_large_ones_wait()
+    public async Task Small_write_needs_no_turn_while_large_or_slow_ones_wait()
     {
         await using var node = await StartAsync();
         var services = node.Node.Services;
         var slow = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
-        var holding = services.WriteTurns.RunAsync(
-            new OwnRequest(services), 16 << 20, () => slow.Task, () => false, TestContext.Current.CancellationToken);
         var text = new string('x', 100_000);
+        await node.DoAsync("PUT /v1/tables/t {}");
+        await node.DoAsync($"PUT /v1/tables/t/rows/long {{'text':'{text}'}}");
+        using var deadline = Deadline.Start(TimeSpan.FromMinutes(10), TimeProvider.System);
+        var holding = services.WriteTurns.RunAsync(
+            new OwnRequest(services), 16 << 20, () => slow.Task, () => false, deadline);
         var large = Task.WhenAll(
             node.DoAsync($"PUT /v1/kv/a {text}"),
+            node.DoAsync("PATCH /v1/tables/t/rows/long {'n':1}"),
+            node.DoAsync("POST /v1/txn {'then':[{'op':'patch','table':'t','key':'long','value':{'n':2}}]}"),
             node.DoAsync($"POST /v1/batch {{'items':[{{'op':'put','key':'b','value':'{text}'}}]}}"));
-        await Eventually.HoldsAsync("the large writes wait", () => services.WriteTurns.Waiting == 2);
+        await Eventually.HoldsAsync("the large writes wait", () => services.WriteTurns.Waiting == 4);
 
         await node.DoAsync("PUT /v1/kv/small x");
 

@@ -166,7 +166,7 @@ internal static class BatchWrite
             bytes,
             () => DecideAsync(request, items, deadline),
             () => Array.ConvertAll(items, static _ => new Decision(new Proposal.Overloaded(), null)),
-            deadline.Token);
+            deadline);
 
     private static bool IsLargeRemoval(RequestContext request, BatchItem item) =>
         item.RemovesMany

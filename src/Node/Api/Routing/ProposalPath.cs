@@ -53,7 +53,7 @@ internal static class ProposalPath
                 var proposal = removesMany && node.MemoryForWrites.IsLarge(node.Store, transaction.Span)
                     ? await node.MemoryForWrites.ProposeInTurnAsync(
                         node, transaction, key: null, request.Options, deadline.Token)
-                    : await node.WriteTurns.ProposeAsync(request, transaction, deadline.Token);
+                    : await node.WriteTurns.ProposeAsync(request, transaction, deadline);
                 if (proposal is not Proposal.NotLeader)
                 {
                     return conclude(request, proposal, null);

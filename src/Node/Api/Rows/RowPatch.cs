@@ -5,11 +5,20 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>Merges JSON into a row (RFC 7396).</summary>
-internal sealed class RowPatch(string table, byte[] key, JsonElement json) : TableWrite(table)
+internal sealed class RowPatch(string table, byte[] rowKey, JsonElement json) : TableWrite(table)
 {
     /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
-        caller.Require(Right.Write) ?? RequestAccess.OfRow(request, caller, TableName, key);
+        caller.Require(Right.Write) ?? RequestAccess.OfRow(request, caller, TableName, rowKey);
+
+    /// <summary>A short patch of a long row is slow to apply, so it takes a turn as a large write does.</summary>
+    public override async ValueTask<Decision> DecideAsync(
+        RequestContext request, IdempotencyOptions? key, Deadline deadline)
+    {
+        var patch = Transaction.Of(new Operation.Patch(TableName, rowKey, default, MustExist: true));
+        _ = await WorkForWrites.CheckAsync(request, [patch], deadline);
+        return await base.DecideAsync(request, key, deadline);
+    }
 
     /// <inheritdoc/>
     protected override Plan Prepare(RequestContext request, Table found, Moment moment)
@@ -22,7 +31,7 @@ internal sealed class RowPatch(string table, byte[] key, JsonElement json) : Tab
                 + "send a merge patch, which is an object, or a transaction with add"));
         }
 
-        var patch = new Operation.Patch(found.Name, key, default, MustExist: true);
+        var patch = new Operation.Patch(found.Name, rowKey, default, MustExist: true);
         if (PatchInput.Bind(found.Definition, json, moment, ref patch) is { } fault)
         {
             return Plan.Refuse(Refusals.OfInput(fault));
@@ -31,7 +40,7 @@ internal sealed class RowPatch(string table, byte[] key, JsonElement json) : Tab
         using var rows = request.Node.Store.Read();
         return SharedLimits.CheckPatches(rows, found.Definition, [patch], SharedLimits.MostItems) is { } many
             ? Plan.Refuse(Refusals.OfInput(many))
-            : Propose(found, key, [Condition.From(found.Name, key, request.Options.When)], patch);
+            : Propose(found, rowKey, [Condition.From(found.Name, rowKey, request.Options.When)], patch);
     }
 
     /// <inheritdoc/>
