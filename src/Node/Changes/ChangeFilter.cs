@@ -6,8 +6,6 @@ namespace RaftCluster.Node.Changes;
 /// <summary>Which changes a reader wants.</summary>
 internal sealed class ChangeFilter
 {
-    private static readonly byte[] _tokens = Encoding.UTF8.GetBytes(SystemTables.Tokens);
-
     /// <summary>Their keys begin with a subscription's name, and a piece of a dead letter may have 1 MiB.</summary>
     private static readonly byte[][] _ofSubscriptions = NamesOf(SystemTables.Dead, SystemTables.SubscriptionInfo);
 
@@ -43,9 +41,6 @@ internal sealed class ChangeFilter
     /// <summary>What the keys begin with.</summary>
     public byte[] Prefix { get; }
 
-    /// <summary>Whether the tokens are left out of "every table".</summary>
-    public bool HidesTokens { get; init; }
-
     /// <summary>Whether rows of a table are wanted.</summary>
     public bool WantsTable(ReadOnlySpan<byte> table) =>
         Table is null ? table is not [(byte)'$', ..] || !IsHidden(table) : table.SequenceEqual(Table);
@@ -58,8 +53,7 @@ internal sealed class ChangeFilter
     public bool Wants(ChangeOperation operation) => (_operations & BitOf(operation)) != 0;
 
     /// <summary>Whether a system table is left out of "every table".</summary>
-    private bool IsHidden(ReadOnlySpan<byte> table) => (HidesTokens && table.SequenceEqual(_tokens))
-        || IsAmong(table, _ofSubscriptions)
+    private bool IsHidden(ReadOnlySpan<byte> table) => IsAmong(table, _ofSubscriptions)
         || (Prefix.Length > 0 && IsAmong(table, _ofSites));
 
     private static bool IsAmong(ReadOnlySpan<byte> table, byte[][] names)

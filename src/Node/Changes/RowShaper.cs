@@ -30,6 +30,12 @@ internal sealed class RowShaper(Definitions tables)
     /// <summary>The row with the columns that its table had at a revision.</summary>
     public Row? Shape(IRowReader rows, ReadOnlySpan<byte> table, long revision, Row? row)
     {
+        // Readers share the rendered events, so no feed has the hashes of passwords.
+        if (row is not null && table.SequenceEqual("$tokens"u8))
+        {
+            return row with { Value = PasswordHashes.Remove(row.Value) };
+        }
+
         if (row is null || table[0] == '$' || table.SequenceEqual("kv"u8))
         {
             return row;

@@ -14,7 +14,17 @@ internal sealed class RowForm(Table table)
     /// <summary>The milliseconds that the rows' leases have left, by their ids; null when that is not shown.</summary>
     public IReadOnlyDictionary<long, long>? LeaseTimes { get; init; }
 
+    /// <summary>Whether the caller may read the tokens, but not the hashes of their passwords.</summary>
+    public bool HidesPasswords { get; init; }
+
     /// <summary>The value that is shown. A row that was read without its value has none.</summary>
-    public ReadOnlyMemory<byte> ValueOf(Row row) =>
-        _shape is null || row.Value.IsEmpty ? row.Value : _shape.Apply(row.Value);
+    public ReadOnlyMemory<byte> ValueOf(Row row)
+    {
+        if (HidesPasswords)
+        {
+            return PasswordHashes.Remove(row.Value);
+        }
+
+        return _shape is null || row.Value.IsEmpty ? row.Value : _shape.Apply(row.Value);
+    }
 }

@@ -147,24 +147,31 @@ public sealed class RoleTests : IAsyncLifetime
     {
         const string Json = "Accept: application/json";
         await DoAsync("UserGrantRole", new AuthUserGrantRoleRequest { User = "ann", Role = role });
+        await DoAsync("UserAdd", new AuthUserAddRequest { Name = "bob", Password = "1" });
         await _root.CallAsync<PutResponse>("KV/Put", Put("a"));
 
         foreach (var (target, body, otherwise) in ((string, string?, int)[])
         [
-            ("/v1/tables/$tokens/rows", null, 403),
-            ("/v1/tables/$tokens/rows/ann", null, 403),
-            ("/v1/txn", """{"then":[{"op":"get","table":"$tokens","key":"ann"}]}""", 403),
-            ("/v1/changes?table=$tokens&from=1&wait=0s", null, 403),
+            ("/v1/tables/$tokens/rows", null, 200),
+            ("/v1/tables/$tokens/rows/bob", null, 200),
+            ("/v1/txn", """{"then":[{"op":"get","table":"$tokens","key":"bob"}]}""", 403),
+            ("/v1/changes?table=$tokens&from=1&wait=0s", null, 200),
             ("/v1/changes?from=1&wait=0s", null, 200),
             ("/v1/changes?from=0&wait=0s", null, 200),
+            ("/v1/changes?from=1&wait=0s&format=debezium&table=$tokens", null, 200),
         ])
         {
             var answer = await _node.SendAsync(
                 body is null ? "GET" : "POST", target, body, Bearer,
                 body is null ? Json : "Content-Type: application/json");
-            var hasHash = answer.Text.Contains("sha256", StringComparison.Ordinal);
-            Assert.Equal((target, sees ? 200 : otherwise, sees), (target, answer.Status, hasHash));
+            var hasHash = answer.Text.Contains("salt", StringComparison.Ordinal);
+            var isFeed = target.StartsWith("/v1/changes", StringComparison.Ordinal);
+            Assert.Equal((target, sees ? 200 : otherwise, sees && !isFeed), (target, answer.Status, hasHash));
+            Assert.Equal(answer.Status == 200, answer.Text.Contains("\"role\":", StringComparison.Ordinal));
         }
+
+        var filtered = await _node.GetAsync("/v1/tables/$tokens/rows?where=rounds:gt:0", Bearer);
+        Assert.Equal(sees, filtered.Text.Contains("bob", StringComparison.Ordinal));
     }
 
     [Fact]

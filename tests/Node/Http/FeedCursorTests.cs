@@ -32,7 +32,7 @@ public sealed class FeedCursorTests
     {
         var headers = new HeaderDictionary { [HeaderNames.LastEventId] = cursor };
         Assert.Null(QueryParameters.Read("", out var query));
-        var problem = FeedParameters.Read(in query, headers, history, null, out var feed);
+        var problem = FeedParameters.Read(in query, headers, history, out var feed);
         Assert.Equal(next, feed?.From);
         Assert.Equal(next is null ? "Last-Event-ID" : null, problem?.Field);
     }
@@ -42,7 +42,7 @@ public sealed class FeedCursorTests
     {
         Assert.Null(QueryParameters.Read("", out var query));
         var problem = FeedParameters.Read(
-            in query, new HeaderDictionary { [HeaderNames.LastEventId] = "7" }, _restored, null, out _);
+            in query, new HeaderDictionary { [HeaderNames.LastEventId] = "7" }, _restored, out _);
         Assert.Contains("this is cluster 99aabbccddeeff00, epoch 2", problem!.Detail, StringComparison.Ordinal);
     }
 }

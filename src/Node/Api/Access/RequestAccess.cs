@@ -22,7 +22,16 @@ internal static class RequestAccess
 
     /// <summary>Of a range that is read.</summary>
     public static Problem? OfRead(RequestContext request, string table, KeyRange keys) =>
-        request.Caller?.AsReader() is { } caller ? caller.Require(Right.Read) ?? caller.Require(table, keys) : null;
+        request.Caller?.AsReader() is { } caller && !HidesPasswords(request, table)
+            ? caller.Require(Right.Read) ?? caller.Require(table, keys)
+            : null;
+
+    /// <summary>
+    /// Whether a table is that of the tokens, and the caller reads it without the hashes of passwords. Only gets, lists
+    /// and feeds are open to such a caller: the conditions of a transaction could reveal a hash.
+    /// </summary>
+    public static bool HidesPasswords(RequestContext request, string table) =>
+        table == SystemTables.Tokens && request.Caller?.AsReader() is { IsLimited: false, Right: Right.Read or Right.Write };
 
     /// <summary>Of a transaction, and whether its token may write, if it does.</summary>
     public static Problem? OfTransaction(RequestContext request, TransactionInput transaction) =>
@@ -113,7 +122,12 @@ internal static class RequestAccess
 
     /// <summary>Of the changes of a table; null stands for all tables.</summary>
     public static Problem? OfFeed(Caller caller, string? table, byte[]? prefix) =>
-        table is not null ? caller.Require(table, KeyRange.Prefix(prefix)) : caller.IsLimited ? caller.Beyond("all tables: state table, and prefix") : null;
+        (caller.IsLimited, table) switch
+        {
+            (false, _) => null,
+            (_, null) => caller.Beyond("all tables: state table, and prefix"),
+            _ => caller.Require(table, KeyRange.Prefix(prefix)),
+        };
 
     /// <summary>Of a lock, and of the rows that it is to guard.</summary>
     public static Problem? OfLock(Caller caller, string name, IEnumerable<Guard> guards) => !caller.IsLimited

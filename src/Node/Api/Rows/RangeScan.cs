@@ -188,7 +188,7 @@ internal sealed class RangeScan(RangeQuery asked, RowsQuery read)
             return CopyRefusals.NoHistory();
         }
 
-        _form = new RowForm(table);
+        _form = new RowForm(table) { HidesPasswords = RequestAccess.HidesPasswords(request, table.Name) };
         if (_query.Filters.IsEmpty)
         {
             return null;

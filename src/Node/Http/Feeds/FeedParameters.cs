@@ -20,11 +20,10 @@ internal static class FeedParameters
     /// <param name="query">The parameters.</param>
     /// <param name="headers">The headers.</param>
     /// <param name="history">Whose cursors are good here.</param>
-    /// <param name="caller">Who asks; null when nobody needs a token.</param>
     /// <param name="feed">What was read.</param>
     /// <returns>What is wrong; null when nothing is.</returns>
     public static Problem? Read(
-        in QueryParameters query, IHeaderDictionary headers, History history, Caller? caller, out FeedQuery? feed)
+        in QueryParameters query, IHeaderDictionary headers, History history, out FeedQuery? feed)
     {
         feed = null;
         byte[]? prefix = null;
@@ -45,10 +44,7 @@ internal static class FeedParameters
         }
 
         // A browser that was cut off asks the same again, and says in the header how far it came.
-        var filter = new ChangeFilter(table, prefix, operations)
-        {
-            HidesTokens = caller?.IsForAll(SystemTables.Tokens) == false,
-        };
+        var filter = new ChangeFilter(table, prefix, operations);
         feed = last is { } seen
             ? new FeedQuery(seen + 1, HeaderNames.LastEventId, filter) { IsDebezium = isDebezium }
             : new FeedQuery(from, "from", filter) { IsDebezium = isDebezium };

@@ -10,7 +10,7 @@ internal static class ReadChanges
     public static ValueTask AnswerAsync(Call call)
     {
         var problem = FeedParameters.Read(
-            in call.Query, call.Request.Headers, call.Api.History, call.Caller, out var query);
+            in call.Query, call.Request.Headers, call.Api.History, out var query);
         problem ??= call.Options.Condition is { } header
             ? Problem.Malformed(header, $"{header} is about one row; a feed has no entity tag")
             : null;

@@ -26,7 +26,9 @@ internal sealed class ReadRow(string table, byte[] key) : RowsRead
 
     /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
-        RequestAccess.OfKeys(request, TouchedKeys.Row(table, key, writes: false));
+        RequestAccess.HidesPasswords(request, table)
+            ? null
+            : RequestAccess.OfKeys(request, TouchedKeys.Row(table, key, writes: false));
 
     /// <inheritdoc/>
     public override ValueTask ShowAsync(Call call, IRowReader view)
@@ -91,7 +93,7 @@ internal sealed class ReadRow(string table, byte[] key) : RowsRead
             return;
         }
 
-        var value = new RowForm(table).ValueOf(row);
+        var value = new RowForm(table) { HidesPasswords = RequestAccess.HidesPasswords(call, table.Name) }.ValueOf(row);
         var headers = call.Response.Headers;
         headers.ContentType = row.ContentType is { } type && MediaTypes.Check(type) is null ? type : "application/octet-stream";
         headers.ContentLength = value.Length;
