@@ -95,9 +95,11 @@ internal static class SharingChange
 
         if (before is not { Sites.IsEmpty: false })
         {
-            after = after with { Homes = homes, Sharing = new TableSharing(1, rows.Position.Revision, SiteIds.New(own)) };
+            var hasRows = known is not null && rows.SizeOf(known.Name).Rows > 0;
+            var sharing = new TableSharing(1, rows.Position.Revision, SiteIds.NewBase(own, hasRows));
+            after = after with { Homes = homes, Sharing = sharing };
             var hasSums = MergeDefinition.HasSums(after);
-            return hasSums && after.Sites[0] != own && known is not null && rows.SizeOf(known.Name).Rows > 0
+            return hasSums && after.Sites[0] != own && hasRows
                 ? new Fault("sites", $"names {after.Sites[0]} first, and the sums in the rows here would be added to those there: drop the table here, and it is copied")
                 : null;
         }

@@ -10,6 +10,15 @@ namespace RaftCluster.Node.Sites;
 /// </summary>
 internal static class SiteIds
 {
+    /// <summary>No random half has this bit, in any version.</summary>
+    private const ulong WithRows = 1UL << 31;
+
+    /// <summary>The base origin of a new sharing. It tells all sites whether the table had rows then.</summary>
+    public static ulong NewBase(string site, bool hasRows) => New(site) | (hasRows ? WithRows : 0);
+
+    /// <summary>Whether the sharing of a base origin began with rows. Versions before 0.4.0 do not say.</summary>
+    public static bool BeganWithRows(ulong baseOrigin) => (baseOrigin & WithRows) != 0;
+
     public static ulong New(string site) =>
         (SiteNames.HashOf(site) << 32) | (uint)RandomNumberGenerator.GetInt32(1, int.MaxValue);
 

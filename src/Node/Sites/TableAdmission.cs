@@ -1,6 +1,5 @@
 using System.Text;
 using RaftCluster.Node.Tables;
-using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Sites;
@@ -12,9 +11,6 @@ namespace RaftCluster.Node.Sites;
 /// <param name="local">This cluster.</param>
 internal sealed class TableAdmission(LocalSite local)
 {
-    /// <summary>Finding no old row takes a scan of the table, and each page asks again.</summary>
-    private readonly Dictionary<string, (ulong Base, bool HasOldRows)> _scanned = new(StringComparer.Ordinal);
-
     /// <summary>Why the table here may not join the other one now; null when it may.</summary>
     /// <param name="meeting">The two tables.</param>
     /// <param name="own">This site's name.</param>
@@ -29,10 +25,6 @@ internal sealed class TableAdmission(LocalSite local)
         return isCopiedThere ? null : RefuseOldRows(meeting, own) ?? RefuseDropped(meeting, own);
     }
 
-    /// <summary>Whether a table has a row that is older than its sharing.</summary>
-    public static bool HasOldRows(IRowReader rows, string table, TableSharing sharing) =>
-        rows.Range(table, KeyRange.All, rows.Position.Revision).Any(row => row.Created <= sharing.Since);
-
     private static bool IsOfSite(ulong origin, string site) =>
         SiteNames.AreOfOneSite(origin, SiteNames.HashOf(site) << 32);
 
@@ -42,20 +34,32 @@ internal sealed class TableAdmission(LocalSite local)
     /// </summary>
     private string? RefuseOldRows(TableMeeting meeting, string own)
     {
+        // A site without the table only copies the other one.
         if (meeting.Mine is not { Sites.IsEmpty: false } mine)
         {
             return null;
         }
 
+        var here = meeting.Here;
+        var there = meeting.There;
         var hasSums = MergeDefinition.HasSums(mine);
-        var knownThere = meeting.There.Merged.Concat(meeting.There.Left.Select(static left => left.Base));
-        var hasSharedBefore = !meeting.Here.Left.IsEmpty || knownThere.Any(origin => IsOfSite(origin, own));
-        if (!hasSharedBefore || (meeting.Here.MayJoin && !hasSums) || !HasOldRows(meeting.Told.Name, mine.Sharing))
+        if (HasOldRows(here, own, there) && (hasSums || !here.MayJoin))
         {
-            return null;
+            return ShareAdvice.OfOldRows(meeting.Told.Name, hasSums);
         }
 
-        return ShareAdvice.OfOldRows(meeting.Told.Name, hasSums);
+        // Of two new tables, the one with old rows chooses. A site without rules can't note that it is a mere copy.
+        return there.IsNew && !here.MayJoin && HasOldRows(there, meeting.Teller, here) && local.Rules is not null
+            ? ShareAdvice.OfNewcomer(meeting.Told.Name, meeting.Teller)
+            : null;
+    }
+
+    /// <summary>Whether a table began with rows, at a site that either lineage shows as a former member.</summary>
+    private static bool HasOldRows(TableLineage table, string site, TableLineage other)
+    {
+        var knownToOther = other.Merged.Concat(other.Left.Select(static left => left.Base));
+        return SiteIds.BeganWithRows(table.Base)
+            && (!table.Left.IsEmpty || knownToOther.Any(origin => IsOfSite(origin, site)));
     }
 
     /// <summary>A site that knows neither of two tables can't tell which one was dropped.</summary>
@@ -92,19 +96,6 @@ internal sealed class TableAdmission(LocalSite local)
 
         // Two new tables that are both about to join must not wait for each other.
         return !other.IsNew || (meeting.Mine is null && other.WasPartOf(meeting.There));
-    }
-
-    private bool HasOldRows(string table, TableSharing sharing)
-    {
-        if (_scanned.TryGetValue(table, out var scanned) && scanned.Base == sharing.Base)
-        {
-            return scanned.HasOldRows;
-        }
-
-        using var rows = local.Store.Read();
-        var hasOldRows = HasOldRows(rows, table, sharing);
-        _scanned[table] = (sharing.Base, hasOldRows);
-        return hasOldRows;
     }
 }
 

@@ -69,6 +69,8 @@ public sealed class SuccessorTests
         await us.WriteAsync("PUT", Table, Unshared);
         await us.WriteAsync("PUT", Table, Two);
         await SaysAsync(us, eu, "raftctl table join t");
+        await SaysAsync(eu, us, "has not joined the one here yet");
+        Assert.Equal("new", KeysOf(eu));
         await us.WriteAsync("PUT", "/v1/sites/us", """{"join":"t"}""");
         await eu.SeesAsync("old", "{}");
         await us.SeesAsync("new", "{}");

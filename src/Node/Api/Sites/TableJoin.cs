@@ -35,8 +35,7 @@ internal sealed class TableJoin(string site, string table) : Write
             return Refuse($"{table} does not wait to join another site's table");
         }
 
-        if (found is not null && MergeDefinition.HasSums(found.Definition)
-            && TableAdmission.HasOldRows(rows, table, found.Definition.Sharing))
+        if (found is not null && MergeDefinition.HasSums(found.Definition) && SiteIds.BeganWithRows(lineage.Base))
         {
             return Refuse(ShareAdvice.OfOldRows(table, hasSums: true));
         }
