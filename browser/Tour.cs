@@ -28,6 +28,7 @@ internal static class Tour
         new("sites", "sites", "tbody td"),
         new("tokens", "tokens", "tbody td"),
         new("backups", "backups", "tbody td"),
+        new("budgets", "budgets", "tbody td"),
         new("log", "log", ".log li"),
     ];
 

@@ -79,17 +79,21 @@ internal static class FloodCases
     public static async Task CleanUpAsync(FloodCluster cluster)
     {
         var listed = await cluster.AskAsync("GET", "/v1/subscriptions");
-        var names = listed.GetProperty("items").EnumerateArray().Select(static item => item.GetProperty("name").GetString());
+        var names = listed.GetProperty("items").EnumerateArray()
+            .Select(static item => item.GetProperty("name").GetString());
         await Task.WhenAll(
-            names.Where(static name => name != "idle").Select(name => cluster.AskAsync("DELETE", $"/v1/subscriptions/{name}")));
+            names.Where(static name => name != "idle")
+                .Select(name => cluster.AskAsync("DELETE", $"/v1/subscriptions/{name}")));
     }
 
     private static FloodCase[] OfHttp() =>
     [
         new("connections", Streams, static (client, at) => client.IdleAsync(at)) { Caller = FloodCaller.Anonymous },
-        new("unfinished-bodies", 400, static (client, at) => client.SendAsync(at, "PUT", "/v1/kv/a", Unfinished(_long))),
+        new("unfinished-bodies", 400, static (client, at) =>
+            client.SendAsync(at, "PUT", "/v1/kv/a", Unfinished(_long))),
         new("unread-rows", 600, static (client, at) => client.SendAsync(at, "GET", "/v1/kv/long/0", reads: false)),
-        new("large-puts", 192, static (client, at) => client.SendAsync(at, "PUT", "/v1/kv/large", new ByteArrayContent(_long)))
+        new("large-puts", 192, static (client, at) =>
+            client.SendAsync(at, "PUT", "/v1/kv/large", new ByteArrayContent(_long)))
         { Repeats = true, NeedsOverload = false },
         new("feeds", 2400, static (client, at) => client.FollowAsync(at, "/v1/changes?prefix=nothing/"))
         { Covers = "GET /v1/changes" },
@@ -121,7 +125,8 @@ internal static class FloodCases
         Grpc("campaigns", "/v3electionpb.Election/Campaign", Streams, ClaimedName),
         Grpc("etcd-snapshots", Etcd + "Maintenance/Snapshot", 200, static _ => Unary([]), reads: false)
             with { Caller = FloodCaller.Admin, NeedsOverload = false },
-        Grpc("wrong-passwords", Etcd + "Auth/Authenticate", 200, static _ => Unary([.. Field(1, "ann"), .. Field(2, "wrong")]))
+        Grpc("wrong-passwords", Etcd + "Auth/Authenticate", 200,
+            static _ => Unary([.. Field(1, "ann"), .. Field(2, "wrong")]))
             with { Caller = FloodCaller.Anonymous, Repeats = true, NeedsOverload = false },
         Grpc("range-comparisons", Etcd + "KV/Txn", 24, static at => Unary(Comparisons(writes: at.Number % 4 < 2)))
             with { Repeats = true, NeedsOverload = false },
@@ -137,7 +142,7 @@ internal static class FloodCases
         { NeedsOverload = false },
         new("hanging-webhooks", 250, static (client, at) => client.SendAsync(
             at, "PUT", $"/v1/subscriptions/hook{at.Number}",
-            Json($$$"""{"prefix":"backlog/","from":1,"push":{"url":"{{{client.Cluster.SilentUrl}}}/{{{at.Number}}}"}}""")))
+            Json($$$"""{"prefix":"backlog/","from":1,"push":{"url":"{{{client.Cluster.SilentUrl}}}/hook"}}""")))
         { Caller = FloodCaller.Admin, NeedsOverload = false },
         new("sockets", 2400, static (client, at) => client.EditAsync(at, $"empty{at.Number}", []))
         { Covers = "GET /v1/documents/{table}/{name}" },
@@ -145,7 +150,8 @@ internal static class FloodCases
         new("unread-editors", 400, EditUnreadAsync) { NeedsOverload = false },
     ];
 
-    private static FloodCase Grpc(string name, string method, int count, Func<Attempt, HttpContent> body, bool reads = true) =>
+    private static FloodCase Grpc(
+        string name, string method, int count, Func<Attempt, HttpContent> body, bool reads = true) =>
         new(name, count, (client, at) => client.CallAsync(at, method, body(at), reads)) { Covers = method };
 
     private static HttpContent ClaimedName(Attempt attempt) => Unary(Field(1, $"claimed{attempt.Number % Locks}"));
@@ -157,7 +163,9 @@ internal static class FloodCases
         var name = $"unread{attempt.Number / 20}";
         var author = Environment.TickCount64 % int.MaxValue;
         var updates = Enumerable.Range(0, 15).Select(at => Letters(author, at * Length, Length));
-        return attempt.Number % 20 == 0 ? client.EditAsync(attempt, name, updates) : client.EditAsync(attempt, name, [], reads: false);
+        return attempt.Number % 20 == 0
+            ? client.EditAsync(attempt, name, updates)
+            : client.EditAsync(attempt, name, [], reads: false);
     }
 
     private static byte[] Watch(int number) => Field(1, Field(1, $"watched/{number}"));
@@ -167,7 +175,8 @@ internal static class FloodCases
     /// <summary>A transaction that compares the revisions of a range 128 times.</summary>
     private static byte[] Comparisons(bool writes)
     {
-        var compare = Field(1, [.. Field(1, 1), .. Field(2, 2), .. Field(3, "backlog/"), .. Field(6, 0), .. Field(64, "backlog0")]);
+        var compare = Field(
+            1, [.. Field(1, 1), .. Field(2, 2), .. Field(3, "backlog/"), .. Field(6, 0), .. Field(64, "backlog0")]);
         var put = writes ? Field(2, Field(2, Field(1, "compared"))) : [];
         return [.. Enumerable.Repeat(compare, 128).SelectMany(static bytes => bytes), .. put];
     }

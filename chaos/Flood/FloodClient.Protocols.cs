@@ -9,11 +9,14 @@ internal sealed partial class FloodClient
 {
     private const string TooManyRequests = "etcdserver: too many requests";
 
-    /// <summary>A node may close connections that have not asked anything yet, so few are in that state at once.</summary>
+    /// <summary>
+    /// A node may close connections that have not asked anything yet, so few are in that state at once.
+    /// </summary>
     private readonly SemaphoreSlim _connecting = new(32);
 
     /// <summary>Sends an HTTP/2 request, and reads its response to the end unless told not to.</summary>
-    public async Task SendAsync(Attempt attempt, string verb, string target, HttpContent? body = null, bool reads = true)
+    public async Task SendAsync(
+        Attempt attempt, string verb, string target, HttpContent? body = null, bool reads = true)
     {
         using var request = NewRequest(attempt, verb, target, body);
         using var response = await _http.SendAsync(request, End);
@@ -66,7 +69,9 @@ internal sealed partial class FloodClient
         }
     }
 
-    /// <summary>Opens a document, sends messages, and reads until the node closes the socket unless told not to.</summary>
+    /// <summary>
+    /// Opens a document, sends messages, and reads until the node closes the socket unless told not to.
+    /// </summary>
     public async Task EditAsync(Attempt attempt, string name, IEnumerable<byte[]> messages, bool reads = true)
     {
         using var socket = new ClientWebSocket();

@@ -44,7 +44,8 @@ internal sealed partial class FloodClient(FloodCluster cluster, FloodCase flood,
     {
         try
         {
-            return JsonSerializer.Deserialize<JsonElement>(json).TryGetProperty(name, out var value) ? $"{value}" : null;
+            var root = JsonSerializer.Deserialize<JsonElement>(json);
+            return root.TryGetProperty(name, out var value) ? $"{value}" : null;
         }
         catch (JsonException)
         {

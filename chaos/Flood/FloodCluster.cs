@@ -105,7 +105,7 @@ internal sealed class FloodCluster(FloodOptions options, CancellationToken stop)
 
                 return (int)sent.StatusCode >= 500 ? null : throw new HarnessException($"{verb} {target}: {last}");
             }
-            catch (HttpRequestException failed)
+            catch (Exception failed) when (failed is HttpRequestException or TaskCanceledException)
             {
                 last = failed.Message;
                 return null;

@@ -13,7 +13,7 @@ internal static class FloodCommand
     {
         var cases = new Option<string[]>("--case") { Description = "Runs only this case; may be repeated." };
         cases.AcceptOnlyFromAmong([.. FloodCases.All.Select(static one => one.Name)]);
-        var isShort = new Option<bool>("--short") { Description = "Runs the cases only together, not each alone first." };
+        var isShort = new Option<bool>("--short") { Description = "Runs the cases only together." };
         var timeout = new Option<string?>("--election-timeout")
         {
             Description = "The nodes' option of that name, for a machine with too few processors for nodes and flood.",

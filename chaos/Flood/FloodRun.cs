@@ -14,7 +14,8 @@ internal sealed class FloodRun(IAnsiConsole console, FloodCluster cluster, Cance
     /// <summary>What a pool may still hold after a flood, for the links and clients that stay.</summary>
     private const long Remainder = 1 << 20;
 
-    private static readonly string[] _drained = ["requests", "streams", "watches", "bodies", "responses", "feed-events"];
+    private static readonly string[] _drained =
+        ["requests", "streams", "watches", "bodies", "responses", "feed-events"];
     private static readonly TimeSpan _hold = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(60);
 
@@ -29,6 +30,18 @@ internal sealed class FloodRun(IAnsiConsole console, FloodCluster cluster, Cance
 
     /// <summary>Runs them, until a node ends.</summary>
     public async Task RunAsync(FloodOptions options)
+    {
+        try
+        {
+            await RunPhasesAsync(options);
+        }
+        catch (HarnessException) when (!AllAreUp)
+        {
+            Violations.Add($"a node ended: {NodeProcess.Ends(cluster.Nodes)}");
+        }
+    }
+
+    private async Task RunPhasesAsync(FloodOptions options)
     {
         _bystander = await cluster.NewTokenAsync("bystander");
         await FloodCases.PrepareAsync(cluster);
@@ -80,10 +93,12 @@ internal sealed class FloodRun(IAnsiConsole console, FloodCluster cluster, Cance
         foreach (var client in clients)
         {
             console.WriteLine($"    {client}");
-            Violations.AddRange(client.Unclear.Select(what => $"{phase}: {client.Name} got no clear rejection: {what}"));
+            Violations.AddRange(
+                client.Unclear.Select(what => $"{phase}: {client.Name} got no clear rejection: {what}"));
         }
 
-        Violations.AddRange(bystander.Failures.Distinct().Select(what => $"{phase}: a bystander's write failed: {what}"));
+        Violations.AddRange(
+            bystander.Failures.Distinct().Select(what => $"{phase}: a bystander's write failed: {what}"));
         Violations.AddRange(cluster.Nodes.Where(cluster.RanOut).Select(node => $"{phase}: {node.Id} ran out"));
         if (!AllAreUp)
         {

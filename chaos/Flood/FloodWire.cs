@@ -9,7 +9,8 @@ namespace RaftCluster.Chaos.Flood;
 internal static class FloodWire
 {
     /// <summary>A field of bytes or a message.</summary>
-    public static byte[] Field(int number, byte[] value) => [.. Number((number << 3) | 2), .. Number(value.Length), .. value];
+    public static byte[] Field(int number, byte[] value) =>
+        [.. Number((number << 3) | 2), .. Number(value.Length), .. value];
 
     /// <summary>A field of text.</summary>
     public static byte[] Field(int number, string value) => Field(number, Encoding.UTF8.GetBytes(value));
@@ -36,7 +37,9 @@ internal static class FloodWire
         [1, 1, .. Number(client), .. Number(clock), 4, 1, 1, (byte)'t', .. Number(count),
             .. Enumerable.Repeat((byte)'a', count), 0]);
 
-    /// <summary>An update that removes 60 scattered letters of each client. A room holds far more than its length.</summary>
+    /// <summary>
+    /// An update that removes 60 scattered letters of each client. A room holds far more than its length.
+    /// </summary>
     public static byte[] Removals(int clients)
     {
         byte[] ranges = [60, .. Enumerable.Range(0, 60).SelectMany(static at => new byte[] { (byte)(2 * at), 1 })];

@@ -34,7 +34,8 @@ public sealed class BudgetTableTests
     };
 
     private static readonly NodeBudgets _small = new(new MemoryPlan(384 * MiB), files: 4096, clientConnections: 2048);
-    private static readonly NodeBudgets _large = new(new MemoryPlan(6144 * MiB), files: 65_536, clientConnections: 32_768);
+    private static readonly NodeBudgets _large =
+        new(new MemoryPlan(6144 * MiB), files: 65_536, clientConnections: 32_768);
 
     [Fact]
     public void The_page_shows_how_the_heap_is_divided()

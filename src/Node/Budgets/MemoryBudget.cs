@@ -12,7 +12,9 @@ namespace RaftCluster.Node.Budgets;
 /// </remarks>
 internal sealed class MemoryBudget
 {
-    /// <summary>The owner that all callers without a token share, where nodes ask for tokens. It gets an eighth.</summary>
+    /// <summary>
+    /// The owner that all callers without a token share, where nodes ask for tokens. It gets an eighth.
+    /// </summary>
     public const string Anonymous = "";
 
     /// <summary>A reservation up to this size may use the part of a pool that large ones must leave.</summary>
@@ -257,7 +259,7 @@ internal sealed class MemoryBudget
 
     private void GrantOwnWaiters()
     {
-        // Large waiters keep their order, or the largest would starve. One that is at its owner's limit holds up nobody.
+        // Large waiters keep their order, or the largest would starve. One at its owner's limit holds up nobody.
         var isBlocked = false;
         var node = _waiters.First;
         while (node is not null)

@@ -12,7 +12,9 @@ internal enum Admission
     /// </summary>
     OrAlone,
 
-    /// <summary>Always. This is for bytes that are in memory already; others are rejected until they are gone.</summary>
+    /// <summary>
+    /// Always. This is for bytes that are in memory already; others are rejected until they are gone.
+    /// </summary>
     Always,
 }
 

@@ -65,7 +65,7 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan longestStall)
     }
 
     /// <summary>
-    /// Reserves what parsing a body needs, until its request ends. JSON of many short values takes many times its length.
+    /// Reserves what parsing a body needs, until its request ends. Many short values take many times their length.
     /// </summary>
     public bool TryReserveToParse(HttpContext http, string? owner, ReadOnlySpan<byte> json)
     {

@@ -100,7 +100,9 @@ internal sealed class HeldConnection(
         Interlocked.Decrement(ref _underWay);
     }
 
-    /// <summary>Reserves memory for all of its short requests. What they no longer need goes back each second.</summary>
+    /// <summary>
+    /// Reserves memory for all of its short requests. What they no longer need goes back each second.
+    /// </summary>
     public bool TryCoverRequests(MemoryBudget pool, string owner)
     {
         if (Interlocked.Exchange(ref _isTrimmed, 1) == 0)

@@ -18,7 +18,8 @@ internal sealed class EtcdProtocol : IOtherProtocol
     public ValueTask AnswerAsync(Call call, string path) => (_server ??= new EtcdServer(call.Api)).AnswerAsync(call, path);
 
     /// <inheritdoc/>
-    public Credentials CredentialsOf(HttpRequest request, NodeSecurity security) => EtcdAccess.ShownBy(request, security);
+    public Credentials CredentialsOf(HttpRequest request, NodeSecurity security) =>
+        EtcdAccess.ShownBy(request, security);
 
     /// <inheritdoc/>
     public bool TryRefuse(HttpContext http, Problem problem)

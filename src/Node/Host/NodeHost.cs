@@ -141,7 +141,8 @@ internal sealed partial class NodeHost(
             store.LeaseListener = leases;
             consensus.Clock.Advanced += (_, _) => leases.RecountDeadlines();
             var plan = MemoryPlan.OfProcess with { FeedBuffer = options.FeedBuffer };
-            var connections = new NodeConnections(ConnectionLimits.OfProcess(options.MaxConnections), logging, time, plan);
+            var connections = new NodeConnections(
+                ConnectionLimits.OfProcess(options.MaxConnections), logging, time, plan);
             LogMemory(log, plan.Heap >> 20, plan.Requests >> 20);
             await using var leaderless = new LeaderlessNode(
                 LeaderlessOptions.Of(options, folder.Path, space) with

@@ -33,10 +33,13 @@ internal sealed partial class Call
             Retryable = true,
         };
 
-    /// <summary>Whether the budget has memory for a response now. <see cref="long.MaxValue"/> asks for any long one.</summary>
+    /// <summary>
+    /// Whether the budget has memory for a response now. <see cref="long.MaxValue"/> asks for any long one.
+    /// </summary>
     public bool AdmitsResponse(long length) =>
         length <= ResponseSlice.Free
-        || api.Budgets.Responses.WouldAdmit(length == long.MaxValue ? MemoryBudget.Small + 1 : CostOf(length), BudgetOwner);
+        || api.Budgets.Responses.WouldAdmit(
+            length == long.MaxValue ? MemoryBudget.Small + 1 : CostOf(length), BudgetOwner);
 
     /// <summary>One very long response must not keep all others out.</summary>
     private long CostOf(long length) => Math.Min(length, api.Budgets.Responses.Maximum / 4);

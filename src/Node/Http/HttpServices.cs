@@ -14,7 +14,9 @@ internal sealed class HttpServices : NodeServices
     /// <summary>Receives the bodies of requests.</summary>
     public BodyReceiver Bodies => field ??= new BodyReceiver(Budgets);
 
-    /// <summary>How long a client may keep memory that others lack, without the time for its response's length.</summary>
+    /// <summary>
+    /// How long a client may keep memory that others lack, without the time for its response's length.
+    /// </summary>
     public TimeSpan LongestStall { get; set; } = TimeSpan.FromMinutes(1);
 
     /// <summary>Keeps other sites' pages away; null when whoever has no token is kept away.</summary>

@@ -103,5 +103,7 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
             : Verbs[call.Verb].Answer(call);
 
     private Problem? Reserve(Call call) =>
-        Verbs[call.Verb].StaysOpen || call.Options.Wait > OpenRequests.LongWait ? OpenRequests.ReserveStream(call) : null;
+        Verbs[call.Verb].StaysOpen || call.Options.Wait > OpenRequests.LongWait
+            ? OpenRequests.ReserveStream(call)
+            : null;
 }

@@ -68,7 +68,8 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
 
         options = options.In(table);
         var stated = table.Definition.Conflicts == ConflictRule.Merge ? wanted.MergedLength : 0;
-        using var share = new RecordReservation(parts.Memory, table.Definition.Conflicts, copy.LengthOf(place) + stated);
+        using var share = new RecordReservation(
+            parts.Memory, table.Definition.Conflicts, copy.LengthOf(place) + stated);
         if (await GatherAsync(copy, place, options, isWrite: true, share, cancellation).ConfigureAwait(false)
             is not { } gathered)
         {

@@ -26,7 +26,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public void Each_owner_takes_half_of_what_is_left_and_callers_without_a_token_an_eighth()
+    public void An_owner_takes_half_of_the_rest_and_anonymous_callers_an_eighth()
     {
         var pool = new MemoryBudget("pool", 64, BudgetUnit.Files);
 

@@ -104,7 +104,8 @@ public sealed class WireTests
         while (true)
         {
             var memory = new GrpcStream(new DefaultHttpContext(), _room, GrpcFrames.LongestMessage);
-            var (message, fault) = await GrpcFrames.ReadAsync(input, PutRequest.Parser, "", memory, CancellationToken.None);
+            var (message, fault) = await GrpcFrames.ReadAsync(
+                input, PutRequest.Parser, "", memory, CancellationToken.None);
             if (message is null)
             {
                 return (read, fault);

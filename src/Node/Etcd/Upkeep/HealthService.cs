@@ -6,7 +6,9 @@ using ServingStatus = RaftCluster.Node.Etcd.Messages.HealthCheckResponse.Types.S
 
 namespace RaftCluster.Node.Etcd.Upkeep;
 
-/// <summary>gRPC's own service <c>Health</c>, which probes and balancers ask (grpc/grpc, doc/health-checking.md).</summary>
+/// <summary>
+/// gRPC's own service <c>Health</c>, which probes and balancers ask (grpc/grpc, doc/health-checking.md).
+/// </summary>
 /// <param name="api">What the node consists of.</param>
 internal sealed class HealthService(NodeServices api)
 {
@@ -43,13 +45,16 @@ internal sealed class HealthService(NodeServices api)
     }
 
     /// <summary>Keeps nothing of the request, whose name may be long.</summary>
-    private static async ValueTask<(bool IsKnown, EtcdStatus? Fault)> ReadServiceAsync(EtcdCall call, IEtcdStream stream)
+    private static async ValueTask<(bool IsKnown, EtcdStatus? Fault)> ReadServiceAsync(
+        EtcdCall call, IEtcdStream stream)
     {
         var (request, fault) = await stream.ReadAsync(HealthCheckRequest.Parser, call.Aborted);
         return request is null ? (false, fault ?? EtcdStatus.NoMessage) : (request.Service.Length == 0, null);
     }
 
-    /// <summary>The server would keep what a client sends on, up to the stream's window, and this needs no token.</summary>
+    /// <summary>
+    /// The server would keep what a client sends on, up to the stream's window, and this needs no token.
+    /// </summary>
     private static async Task DiscardAsync(IEtcdStream stream, CancellationToken end)
     {
         try

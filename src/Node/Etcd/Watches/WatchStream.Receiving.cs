@@ -31,13 +31,16 @@ internal sealed partial class WatchStream
                 Wake();
             }
         }
-        catch (Exception left) when (left is IOException or OperationCanceledException or Microsoft.AspNetCore.Connections.ConnectionAbortedException)
+        catch (Exception left) when (left is IOException or OperationCanceledException
+            or Microsoft.AspNetCore.Connections.ConnectionAbortedException)
         {
             // The other task learns of it by itself.
         }
     }
 
-    /// <summary>Reserves a new watch's memory as its request arrives. One that gets none loses its keys at once.</summary>
+    /// <summary>
+    /// Reserves a new watch's memory as its request arrives. One that gets none loses its keys at once.
+    /// </summary>
     private Received Reserve(WatchRequest request)
     {
         if (request.CreateRequest is not { } create)
@@ -45,7 +48,8 @@ internal sealed partial class WatchStream
             return new Received(request, null);
         }
 
-        var memory = api.Budgets.Watches.TryReserve(Watch.CostOf(create), call.BudgetOwner ?? call.Http.Http.Connection.Id);
+        var memory = api.Budgets.Watches.TryReserve(
+            Watch.CostOf(create), call.BudgetOwner ?? call.Http.Http.Connection.Id);
         return new Received(memory is null ? new WatchRequest { CreateRequest = new() } : request, memory);
     }
 

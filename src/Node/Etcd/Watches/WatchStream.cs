@@ -44,7 +44,7 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
     private readonly Channel<bool> _signal = Channel.CreateBounded<bool>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
     private EtcdStatus? _fault;
 
-    /// <summary>The memory of the newest watch, which nothing else gives back if the stream ends while it is made.</summary>
+    /// <summary>The newest watch's memory, which would leak if the stream ended while the watch is made.</summary>
     private Reservation? _creating;
 
     /// <summary>Whether it is time for what is done now and then: with thousands of watches that is not done at each event.</summary>

@@ -78,7 +78,8 @@ internal static class NodeView
     }
 
     private static BudgetBody Show(MemoryBudget pool) => new(
-        pool.Name, pool.Unit == BudgetUnit.Bytes ? "bytes" : "files", pool.Used, pool.Guaranteed, pool.Limit, pool.Rejected);
+        pool.Name, pool.Unit == BudgetUnit.Bytes ? "bytes" : "files",
+        pool.Used, pool.Guaranteed, pool.Limit, pool.Rejected);
 
     private static DateTimeOffset? TimeOf(long microseconds) =>
         microseconds > 0 ? DateTimeOffset.UnixEpoch.AddTicks(microseconds * TimeSpan.TicksPerMicrosecond) : null;
