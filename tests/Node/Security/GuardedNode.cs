@@ -30,7 +30,9 @@ internal sealed class GuardedNode(TestNode node, string file) : IAsyncDisposable
     public Task<Answer> SendAsync(string request, string token = Admin)
     {
         var parts = request.Replace('\'', '"').Split(' ', 3);
-        return node.SendAsync(parts[0], parts[1], parts.ElementAtOrDefault(2), $"Authorization: Bearer {token}");
+        string[] type = parts[0] == "PATCH" ? ["Content-Type: application/merge-patch+json"] : [];
+        return node.SendAsync(
+            parts[0], parts[1], parts.ElementAtOrDefault(2), [$"Authorization: Bearer {token}", .. type]);
     }
 
     /// <summary>Sends a request that must succeed.</summary>
