@@ -27,7 +27,7 @@ internal static class DeviceRows
         }
 
         rows.Put(SystemTables.Devices, sender.Key.Span, SystemTables.ContentType, value);
-        if (sender.Quota is not { } quota || change == default)
+        if (sender.Limit is not { } quota || change == default)
         {
             return null;
         }

@@ -27,12 +27,12 @@ public abstract partial record Operation
         public const int MostBytesOfWrite = 16 << 20;
 
         internal override OperationKind Kind =>
-            Sender?.Quota is null ? OperationKind.Upload : OperationKind.UploadWithQuota;
+            Sender?.Limit is null ? OperationKind.Upload : OperationKind.UploadWithQuota;
 
         internal override string Label => "upload";
 
         internal override byte Format =>
-            Sender?.Quota is null ? EntryFormats.OfUploads : EntryFormats.OfDeviceQuotas;
+            Sender?.Limit is null ? EntryFormats.OfUploads : EntryFormats.OfDeviceQuotas;
 
         internal override bool Grows => true;
 
@@ -62,7 +62,7 @@ public abstract partial record Operation
             }
 
             var record = new DeviceRecord(
-                Sender?.Number ?? 0, Sender?.Hash ?? default, DeviceRecord.Shortened(refusals), Sender?.Quota?.Token);
+                Sender?.Number ?? 0, Sender?.Hash ?? default, DeviceRecord.Shortened(refusals), Sender?.Limit?.Token);
             if (Sender is not null && DeviceRows.Store(context.Rows, Sender, record) is { } tooMuch)
             {
                 return context.Fail(FailureKind.QuotaExceeded, tooMuch);

@@ -19,7 +19,7 @@ internal static class UploadCodec
             writer.Hash(sender.Hash);
         }
 
-        if (upload.Sender?.Quota is { } quota)
+        if (upload.Sender?.Limit is { } quota)
         {
             WriteText(writer, quota.Token);
             writer.WriteNumbers(quota.Devices, quota.Bytes);
@@ -44,7 +44,7 @@ internal static class UploadCodec
         {
             reader.Require(sender is not null, "a quota needs a sender");
             var quota = new DeviceQuota(ReadText(ref reader), reader.I64("devices"), reader.I64("bytes"));
-            sender = sender is null ? null : sender with { Quota = quota };
+            sender = sender is null ? null : sender with { Limit = quota };
         }
 
         var longest = (int)reader.U32("longest row");

@@ -46,7 +46,7 @@ public sealed record UploadRefusal(int Write, int Row, RefusalKind Kind, string 
 public sealed record UploadSender(ReadOnlyMemory<byte> Key, long Number, Hash128 Hash)
 {
     /// <summary>The token whose quota its outcome counts against; null for none.</summary>
-    public DeviceQuota? Quota { get; init; }
+    public DeviceQuota? Limit { get; init; }
 }
 
 /// <summary>How much of <see cref="SystemTables.Devices"/> one token may fill.</summary>

@@ -114,7 +114,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
             return input.Sender;
         }
 
-        return sender with { Quota = new DeviceQuota(caller.Name, MaximumDevices, MaximumOutcomeBytes) };
+        return sender with { Limit = new DeviceQuota(caller.Name, MaximumDevices, MaximumOutcomeBytes) };
     }
 
     private (RefusalKind, string)? Bind(StatedWrite write, List<UploadRow> bound)
