@@ -21,7 +21,7 @@ internal sealed class CopyRecovery(FaultContext context, Random chance) : IAsync
 
     private readonly List<NodeProcess> _started = [];
 
-    /// <summary>Does it, if the run has used such tables. All nodes have agreed and stopped.</summary>
+    /// <summary>Does it, if the run has used such tables and the fault old-copy. All nodes have agreed and stopped.</summary>
     /// <exception cref="HarnessException">The recovered cluster does not answer as it should.</exception>
     public async Task RunAsync()
     {
@@ -31,7 +31,8 @@ internal sealed class CopyRecovery(FaultContext context, Random chance) : IAsync
             .OrderBy(read => read.Result is null ? chance.Next() : -1).Take(MaxRows)
             .ToDictionary(read => read.Key, read => read.Result);
         if (audited.Count == 0 || context.Nodes.Count < 3 || context.Rotten is not null
-            || context.Nodes.Any(node => node.IsUp))
+            || context.Nodes.Any(node => node.IsUp)
+            || !context.Journal.Records.Any(record => record is FaultRecord { Fault: "old-copy" }))
         {
             return;
         }

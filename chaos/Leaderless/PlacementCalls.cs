@@ -43,7 +43,9 @@ internal static class PlacementCalls
         try
         {
             using var connection = new HttpConnection(node.Http, _timeLimit);
-            return await connection.SendAsync(method, target, body);
+            return body is null
+                ? await connection.SendAsync(method, target, body)
+                : await connection.SendAsync(method, target, body, ("Content-Type", "application/json"));
         }
         catch (Exception silent) when (silent is IOException or NotSentException or TimeoutException)
         {
