@@ -18,7 +18,8 @@ public sealed class AlarmTests
 
         await stage.ShowAsync(stage.Leader);
 
-        using var doctor = JsonDocument.Parse((await Stage.RaftctlAsync("doctor", "--json", "-e", stage.Leader.Url)).Output);
+        var (_, output) = await Stage.RaftctlAsync("doctor", "--json", "-e", stage.Leader.Url);
+        using var doctor = JsonDocument.Parse(output);
         var warnings = doctor.RootElement.GetProperty("findings").EnumerateArray().Count(finding =>
             finding.GetProperty("severity").GetString() is "warning" or "critical"
             && finding.GetProperty("check").GetString() is not "sync");
@@ -40,8 +41,10 @@ public sealed class AlarmTests
         report["version"] = "0.3.0";
         report["keepRevisions"] = 7;
         report["sync"] = JsonNode.Parse("""{"p99Ms":250}""");
-        report["certificate"] = JsonNode.Parse("""{"notBefore":"2020-01-01T00:00:00Z","notAfter":"2021-01-01T00:00:00Z"}""");
-        report["copies"] = JsonNode.Parse("""{"peers":[],"placed":[{"table":"carts","unavailable":2,"warnings":[]}]}""");
+        report["certificate"] =
+            JsonNode.Parse("""{"notBefore":"2020-01-01T00:00:00Z","notAfter":"2021-01-01T00:00:00Z"}""");
+        report["copies"] =
+            JsonNode.Parse("""{"peers":[],"placed":[{"table":"carts","unavailable":2,"warnings":[]}]}""");
         await stage.Page.RouteAsync(
             url => url.EndsWith("reports=true", StringComparison.Ordinal),
             route => route.FulfillAsync(new() { ContentType = "application/json", Body = survey.ToJsonString() }));

@@ -6,7 +6,7 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Bench.Calls;
 
-/// <summary>Makes every kind of call again and again, each with a client of its own that has the default options.</summary>
+/// <summary>Makes every kind of call again and again, each with its own client and default options.</summary>
 internal sealed class Callers : IAsyncDisposable
 {
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
@@ -31,8 +31,10 @@ internal sealed class Callers : IAsyncDisposable
         Repeat("write", client => client.PutAsync(name, new byte[1], null, End));
         for (var rival = 0; rival < 2; rival++)
         {
-            Repeat("lock wait", async client => await HoldAsync(await client.Locks.AcquireAsync($"{name}/l", null, End)));
-            Repeat("election", async client => await HoldAsync(await client.Elections.CampaignAsync(name, "", null, End)));
+            Repeat("lock wait", async client =>
+                await HoldAsync(await client.Locks.AcquireAsync($"{name}/l", null, End)));
+            Repeat("election", async client =>
+                await HoldAsync(await client.Elections.CampaignAsync(name, "", null, End)));
         }
 
         Follow("feed", client => client.Follow(new() { Table = "kv", Prefix = $"{name}/changes/" }));

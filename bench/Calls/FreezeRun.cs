@@ -6,7 +6,7 @@ using RaftCluster.Testing;
 
 namespace RaftCluster.Bench.Calls;
 
-/// <summary>Freezes the leader or a follower under all kinds of calls, and prints their gaps as a Markdown table.</summary>
+/// <summary>Freezes the leader or a follower under all kinds of calls, and prints their gaps as a table.</summary>
 internal static class FreezeRun
 {
     private static readonly TimeSpan _settle = TimeSpan.FromSeconds(1);

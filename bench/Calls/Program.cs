@@ -1,7 +1,7 @@
 using System.CommandLine;
 using RaftCluster.Bench.Calls;
 
-var repeat = new Option<int>("--repeat") { Description = "How often each node freezes.", DefaultValueFactory = _ => 10 };
+var repeat = new Option<int>("--repeat") { Description = "How often each freezes.", DefaultValueFactory = _ => 10 };
 var node = new Option<string?>("--node") { Description = "The node's program. Default: that of this build." };
 var command = new RootCommand("Measures how long each kind of call of the .NET client stalls when a node freezes.")
 {

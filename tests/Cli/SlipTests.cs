@@ -101,6 +101,16 @@ public sealed class SlipTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Definition_is_read_from_a_file_that_is_named_without_a_sign()
+    {
+        await File.WriteAllTextAsync(_file, """{"maxRows":5}""", TestContext.Current.CancellationToken);
+
+        Assert.Equal(ExitCodes.Ok, (await RunAsync($"table create t --definition {_file}")).Code);
+
+        Assert.Equal(5, (await _node.GetAsync("/v1/tables/t")).Json.GetProperty("maxRows").GetInt32());
+    }
+
+    [Fact]
     public async Task Comments_and_trailing_commas_are_read()
     {
         Assert.Equal(

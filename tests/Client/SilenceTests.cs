@@ -42,7 +42,8 @@ public sealed class SilenceTests : NodeTests
                 () => BlockingCalls.Run(() => client.PutAsync("b", new byte[1], null, Cancellation)),
                 Cancellation) is PutResult.Written,
             "lock" => await ReleasedAsync(await client.Locks.AcquireAsync("l", Long, Cancellation)),
-            "lock without wait" => await client.Locks.TryAcquireAsync("l", Long, Cancellation) is LockResult.Acquired got
+            "lock without wait" =>
+                await client.Locks.TryAcquireAsync("l", Long, Cancellation) is LockResult.Acquired got
                 && await ReleasedAsync(got.Handle),
             "election" => await ElectedAsync(client),
             _ => (await client.Follow(new() { From = 1 }).FirstAsync(Cancellation)).Changes[0].Key == "a",

@@ -96,7 +96,8 @@ public sealed class ConfigurationTests : NodeTests
         Assert.Equal("25", configuration["Mail:Port"]);
         Assert.Empty(_errors);
 
-        IEnumerable<string?> ItemsOf(string path) => configuration.GetSection(path).GetChildren().Select(one => one.Value);
+        IEnumerable<string?> ItemsOf(string path) =>
+            configuration.GetSection(path).GetChildren().Select(one => one.Value);
     }
 
     [Fact]
@@ -110,7 +111,9 @@ public sealed class ConfigurationTests : NodeTests
 
         await Eventually.HoldsAsync("the next row", () => configuration["Next"] == "1");
         Assert.Contains(
-            "'config/app/Mail/Host' and 'config/app/mail/host'", Assert.Single(_errors).Message, StringComparison.Ordinal);
+            "'config/app/Mail/Host' and 'config/app/mail/host'",
+            Assert.Single(_errors).Message,
+            StringComparison.Ordinal);
     }
 
     [Fact]

@@ -84,7 +84,8 @@ internal sealed class BlockingConnection(BlockingSocket socket, Stream stream) :
         var headers = ReadHeaders();
         _isSpent |= status[0] == "HTTP/1.0" || Has(headers, "Connection", "close");
         var hasBody = code is >= HttpStatusCode.OK and not (HttpStatusCode.NoContent or HttpStatusCode.NotModified);
-        var response = new HttpResponseMessage(code) { Content = new ByteArrayContent(hasBody ? ReadBody(headers) : []) };
+        var body = hasBody ? ReadBody(headers) : [];
+        var response = new HttpResponseMessage(code) { Content = new ByteArrayContent(body) };
         foreach (var (name, value) in headers)
         {
             response.PutReceived(name, value);

@@ -5,7 +5,7 @@ using System.Security.Authentication;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// Carries requests on the caller's thread, and returns tasks that are complete. <see cref="SocketsHttpHandler"/> can't:
+/// Carries requests on the caller's thread, and returns completed tasks. <see cref="SocketsHttpHandler"/> can't:
 /// even its synchronous calls need the thread pool to connect, and to time out.
 /// </summary>
 internal sealed class BlockingHandler(SslClientAuthenticationOptions tls, TimeSpan connectTimeout) : HttpMessageHandler

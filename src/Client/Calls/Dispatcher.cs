@@ -12,8 +12,8 @@ internal sealed class Dispatcher(
     private static readonly TimeSpan _enoughForOthers = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// A lone endpoint may be a load balancer, whose other nodes answer the probes of a silent one. A wait there is sent
-    /// anew after this time.
+    /// A lone endpoint may be a load balancer, whose other nodes answer the probes of a silent one. A wait there is
+    /// sent anew after this time.
     /// </summary>
     private static readonly TimeSpan _longestUnwatchedWait = TimeSpan.FromSeconds(30);
 

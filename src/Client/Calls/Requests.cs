@@ -15,7 +15,8 @@ internal sealed class Requests(RaftClusterOptions options, SessionKeeper session
 
     internal Call Read(string name, string target, ReadOptions read)
     {
-        var consistency = read.Consistency ?? (read.UseTableConsistency ? Consistency.Linearizable : options.Consistency);
+        var consistency = read.Consistency
+            ?? (read.UseTableConsistency ? Consistency.Linearizable : options.Consistency);
         return new Call(HttpMethod.Get, target)
         {
             Name = name,

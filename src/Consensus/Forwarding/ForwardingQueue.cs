@@ -115,7 +115,8 @@ internal sealed class ForwardingQueue(IPeerLink to, long mostWaiting)
         try
         {
             replaced.ThrowIfCancellationRequested();
-            answers = await to.ProposeAsync([.. batches.Select(pending => pending.Batch)], replaced).ConfigureAwait(false);
+            answers = await to.ProposeAsync([.. batches.Select(pending => pending.Batch)], replaced)
+                .ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (replaced.IsCancellationRequested)
         {

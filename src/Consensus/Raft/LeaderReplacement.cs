@@ -1,6 +1,6 @@
 namespace RaftCluster.Node.Consensus.Raft;
 
-/// <summary>Tells whoever waits for a leader's response that another leader is known, so that none may ever come.</summary>
+/// <summary>Tells whoever waits for a leader's response that another leader is known: none may ever come.</summary>
 /// <param name="leader">Who leads now, as far as this node knows.</param>
 /// <param name="time">The clock.</param>
 internal sealed class LeaderReplacement(Func<Member?> leader, TimeProvider time)

@@ -20,7 +20,7 @@ internal sealed class LongValues(CacheTable table)
     /// <summary>Microseconds after which no writer is still on its way from a part to its entry.</summary>
     private const long Abandoned = 10 * TimeSpan.MicrosecondsPerMinute;
 
-    /// <summary>Stands in place of a part's number, in the key of a row that says that a value's entry was written.</summary>
+    /// <summary>Replaces a part's number in the key of a row which says that a value's entry was written.</summary>
     private const string Finished = "finished";
 
     private const int MaximumSeen = 10_000;
@@ -47,7 +47,8 @@ internal sealed class LongValues(CacheTable table)
                 value = value[part.Length..];
             }
         }
-        catch (Exception failed) when (failed is OperationCanceledException or RaftClusterException { Problem: not null })
+        catch (Exception failed)
+            when (failed is OperationCanceledException or RaftClusterException { Problem: not null })
         {
             await RemoveAsync($"{key.Parts}{entry.Id}/", CancellationToken.None);
             throw;

@@ -111,7 +111,9 @@ public sealed class RaftClusterCache : IBufferDistributedCache
 
         // Most keys never have a long value, and their writes are one request.
         var mayHaveParts = isLong || _longValues.WasSeen(place);
-        var replaced = mayHaveParts ? CacheRow.Read(await _table.GetAsync(place.Row, token).ConfigureAwait(false)) : null;
+        var replaced = mayHaveParts
+            ? CacheRow.Read(await _table.GetAsync(place.Row, token).ConfigureAwait(false))
+            : null;
         var written = await _table.PutAsync(place.Row, entry, expiry.TimeToLive(Now), token).ConfigureAwait(false);
         if (mayHaveParts)
         {
@@ -140,7 +142,7 @@ public sealed class RaftClusterCache : IBufferDistributedCache
     {
         var place = KeyOf(key);
         _ = await _table.DeleteAsync(place.Row, token).ConfigureAwait(false);
-        // Parts may outlive their entry. A write that loses its parts here is concurrent, and counts as done before this.
+        // Parts may outlive their entry. A write that loses its parts here is concurrent, and counts as earlier.
         await _longValues.RemoveAllAsync(place, token).ConfigureAwait(false);
     }
 

@@ -62,7 +62,7 @@ internal sealed record ConfigurationRows(ImmutableSortedDictionary<string, Dicti
     private static void RemoveBelow(Dictionary<string, string?> all, string section)
     {
         var below = $"{section}:";
-        foreach (var path in all.Keys.Where(path => path.StartsWith(below, StringComparison.OrdinalIgnoreCase)).ToList())
+        foreach (var path in all.Keys.Where(one => one.StartsWith(below, StringComparison.OrdinalIgnoreCase)).ToList())
         {
             _ = all.Remove(path);
         }

@@ -29,7 +29,7 @@ public sealed class RaftClusterConfigurationSource : IConfigurationSource
     /// </summary>
     public bool Optional { get; set; }
 
-    /// <summary>Whether a start fails when the prefix has no rows. Otherwise <see cref="OnError"/> hears of it.</summary>
+    /// <summary>Whether a start fails on a prefix without rows. Otherwise <see cref="OnError"/> hears of it.</summary>
     public bool RequireRows { get; set; }
 
     /// <summary>Whether the values are kept in a file, for a start while the cluster is away. Default: true.</summary>

@@ -24,4 +24,8 @@ internal static class WholeNumber
             ? number
             : null;
     }
+
+    /// <summary>The number; null for anything else, and for one beyond an <see cref="int"/>.</summary>
+    public static int? IntOf(JsonElement json) =>
+        Of(json) is >= int.MinValue and <= int.MaxValue and var number ? (int)number : null;
 }

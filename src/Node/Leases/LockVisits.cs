@@ -41,7 +41,7 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
     /// <summary>Whether an owner has gone, and still has its place.</summary>
     public bool IsGone(string name, string owner) => FindGone(name, owner) is not null;
 
-    /// <summary>Removes the waiters who are next and have gone, so that a release does not grant them the lock.</summary>
+    /// <summary>Removes the waiters who are next and have gone, so that a release grants them nothing.</summary>
     public Task SkipGoneAsync(string name)
     {
         if (Volatile.Read(ref _inGrace) == 0 || queue.Look(name).Row is not { } row)

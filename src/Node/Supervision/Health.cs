@@ -51,7 +51,8 @@ internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func
     public Check[] LeaderlessChecks() => Array.FindAll(Checks(), check => check.Name is not ("leader" or "applied"));
 
     /// <summary>What must be so for this node to serve.</summary>
-    public Check[] Checks()
+    /// <param name="triesDisk">Whether the check <c>store</c> writes to the disk. Otherwise it passes.</param>
+    public Check[] Checks(bool triesDisk = true)
     {
         var status = consensus.Status;
         var applied = Math.Max(status.AppliedIndex, store.Applied.Index);
@@ -68,7 +69,7 @@ internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func
                 : null),
             new("drained", status.IsDrained ? "this node is drained for maintenance" : null),
             new("applied", WhyBehind(behind, snapshot?.Index > applied ? snapshot : null)),
-            new("store", Writable()),
+            new("store", triesDisk ? Writable() : null),
             // Behind "rebuilt": a node that has caught up knows all tables.
             .. IncompleteCopies() is { } incomplete ? [new("copies", WhyUnfilled(incomplete))] : Array.Empty<Check>(),
         ];

@@ -57,7 +57,8 @@ internal static class LeaderlessDefinition
     {
         rule = null;
         var name = json.ValueKind == JsonValueKind.String ? json.GetString() : null;
-        if (ConflictRules.TryParse(name, out var known))
+        var word = ConflictRules.Names.FirstOrDefault(each => each.Equals(name, StringComparison.OrdinalIgnoreCase));
+        if (ConflictRules.TryParse(word, out var known))
         {
             rule = known;
             return null;
@@ -201,7 +202,7 @@ internal static class LeaderlessDefinition
             return null;
         }
 
-        count = json.ValueKind == JsonValueKind.Number && json.TryGetInt32(out var read)
+        count = WholeNumber.IntOf(json) is { } read
             && read is >= 1 or LeaderlessSettings.All ? read : null;
         return count is not null
             ? null

@@ -64,7 +64,7 @@ internal static class TableCommand
         };
         var definition = new Option<string?>("--definition")
         {
-            Description = "The whole definition as JSON instead: text, '-' for standard input, '@file'.",
+            Description = "The whole definition as JSON instead: text, a file, or '-' for standard input.",
             HelpName = "json",
         };
         var change = new Option<bool>("--or-change")
@@ -103,7 +103,8 @@ internal static class TableCommand
 
             if (context.Parsed.GetValue(definition) is { } json)
             {
-                var whole = WithoutReport(await InputValue.ReadObjectAsync(terminal, json, "the definition", context.Cancellation));
+                var source = File.Exists(json) && json is not ("-" or ['@' or '{', ..]) ? $"@{json}" : json;
+                var whole = WithoutReport(await InputValue.ReadObjectAsync(terminal, source, "the definition", context.Cancellation));
                 return await ReportAsync(context, table, await client.Tables.ReplaceAsync(table, whole, options, context.Cancellation));
             }
 

@@ -49,6 +49,7 @@ internal static class TableListCommand
     private static string KindOf(TableDefinition table) => table switch
     {
         { Name: ['$', ..] } => "system",
+        { Leaderless.Partitions: > 0 } => "no leader, placed",
         { Leaderless: not null } => "no leader",
         { Sites.Count: > 0 } => "shared",
         _ => "one leader",

@@ -46,8 +46,8 @@ internal sealed class LockRelease(Operation.ReleaseLock release)
     }
 
     /// <summary>
-    /// Ends the lease of a place, which is right also if its turn has come since. An entry of its own does that, so that
-    /// the release means the same to nodes of every version.
+    /// Ends the lease of a place, which is right also if its turn has come since. An entry of its own does that, so
+    /// that the release means the same to nodes of every version.
     /// </summary>
     private static async Task<Result> LeaveAsync(RequestContext request, LockWaiter place)
     {

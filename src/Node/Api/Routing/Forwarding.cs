@@ -67,7 +67,8 @@ internal static class Forwarding
                 Forwarded.NothingDone => await PauseAsync(request, leader, tries, deadline),
                 _ when !request.MayChange => await PauseAsync(request, leader, tries, deadline),
                 _ when request.IsRepeatable && !request.Aborted.IsCancellationRequested => await AgainAsync(request, leader, tries, deadline),
-                _ when MayRepeatUnderKey(request, proposal, deadline) => await AgainAsync(request, leader, tries, deadline),
+                _ when MayRepeatUnderKey(request, proposal, deadline) =>
+                    await AgainAsync(request, leader, tries, deadline),
                 _ => new Result.Refused(new Problem(
                     ProblemCode.CommitTimeout, $"no answer came from the leader, {leader.Id}, after the write was sent to it")
                 {

@@ -24,8 +24,9 @@ internal static class ClusterSurvey
 
         var api = call.Api;
         var (at, answers) = await api.Survey.NewestAsync(api, (member, cancellation) => FetchAsync(api, member, cancellation)).WaitAsync(call.Aborted);
-        var reports = await Task.WhenAll(answers.Select(
-            answer => withReports && answer.View is not null ? ReportOfAsync(api, answer) : Task.FromResult<Report?>(null)));
+        var reports = await Task.WhenAll(answers.Select(answer => withReports && answer.View is not null
+            ? ReportOfAsync(api, answer)
+            : Task.FromResult<Report?>(null)));
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         call.Response.ContentType = "application/json";
         call.Response.Headers.CacheControl = "no-store";

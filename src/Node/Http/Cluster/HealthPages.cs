@@ -10,16 +10,27 @@ internal static class HealthPages
 
     /// <summary>Answers <c>GET /livez</c>.</summary>
     public static ValueTask AnswerLiveAsync(Call call) =>
-        AnswerAsync(call, "livez", [new Check("process", null)]);
+        AnswerAsync(call, "livez", static _ => [new Check("process", null)]);
 
     /// <summary>Answers <c>GET /readyz</c>.</summary>
-    public static ValueTask AnswerReadyAsync(Call call) =>
-        call.Query.TakeSwitch(Leaderless, out var leaderless) is { } problem
-        ? call.RefuseAsync(problem)
-        : AnswerAsync(
-            call, "readyz", leaderless ? call.Api.Health.LeaderlessChecks() : call.Api.Health.Checks(), Leaderless);
+    public static ValueTask AnswerReadyAsync(Call call)
+    {
+        if (call.Query.TakeSwitch(Leaderless, out var leaderless) is { } problem)
+        {
+            return call.RefuseAsync(problem);
+        }
 
-    private static ValueTask AnswerAsync(Call call, string name, Check[] checks, params string[] taken)
+        // Waiting clients probe often, and exclude the check that costs a sync.
+        var health = call.Api.Health;
+        return AnswerAsync(
+            call,
+            "readyz",
+            excluded => leaderless ? health.LeaderlessChecks() : health.Checks(triesDisk: !excluded.Contains("store")),
+            Leaderless);
+    }
+
+    private static ValueTask AnswerAsync(
+        Call call, string name, Func<List<string>, Check[]> make, params string[] taken)
     {
         // etcd's probes name the check of the leader by its effect.
         var excluded = call.Query.TakeAll("exclude").Select(
@@ -31,7 +42,7 @@ internal static class HealthPages
             return call.RefuseAsync(problem);
         }
 
-        checks = Array.FindAll(checks, check => !excluded.Contains(check.Name));
+        var checks = Array.FindAll(make(excluded), check => !excluded.Contains(check.Name));
         var failed = Array.Exists(checks, check => check.Wrong is not null);
         var text = new StringBuilder();
         foreach (var check in checks)
