@@ -33,7 +33,7 @@ internal sealed class DevicesRun(IAnsiConsole console, RunOptions options, Cance
             Nodes = [.. Enumerable.Range(1, options.Nodes).Select(static node => $"n{node}")],
         };
         var run = await ChaosRun.CreateAsync(options, record, faults, NodeProgram.Find(options.Program), stop);
-        await using var cluster = new Site("the cluster", run, options);
+        await using var cluster = new Site("the cluster", run, options) { IsAlone = true };
         await StartAsync(cluster);
         var devices = Enumerable.Range(1, DeviceCount)
             .Select(at => new DeviceClient(cluster, $"d{at}", new Random(_chance.Next()))).ToList();

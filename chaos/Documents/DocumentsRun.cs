@@ -35,7 +35,7 @@ internal sealed class DocumentsRun(IAnsiConsole console, RunOptions options, Can
             Nodes = [.. Enumerable.Range(1, options.Nodes).Select(static node => $"n{node}")],
         };
         var run = await ChaosRun.CreateAsync(options, record, faults, NodeProgram.Find(options.Program), stop);
-        await using var cluster = _cluster = new Site("the cluster", run, options);
+        await using var cluster = _cluster = new Site("the cluster", run, options) { IsAlone = true };
         foreach (var node in run.Group.Nodes)
         {
             node.Start();

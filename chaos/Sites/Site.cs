@@ -13,6 +13,9 @@ internal sealed class Site(string name, ChaosRun run, RunOptions options) : IAsy
     /// <summary>How long a client waits for an answer.</summary>
     public static readonly TimeSpan TimeLimit = TimeSpan.FromSeconds(4);
 
+    /// <summary>Whether it is a cluster without other sites, whose name is only for messages.</summary>
+    public bool IsAlone { get; init; }
+
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(90);
 
     private readonly ConcurrentDictionary<Uri, ConcurrentBag<HttpConnection>> _idle = new();
@@ -224,8 +227,11 @@ internal sealed class Site(string name, ChaosRun run, RunOptions options) : IAsy
             run.Context.Program, "r1", run.Network.Members[0].Url, arguments, environment,
             Path.Combine(options.Folder, $"r1-{Life}.out"));
         _restored.Start();
-        // A restored site talks to the others once somebody says that it is that site.
-        _ = await InsistAsync("PUT", $"/v1/sites/{name}", """{"own":true}""");
+        if (!IsAlone)
+        {
+            // A restored site talks to the others once somebody says that it is that site.
+            _ = await InsistAsync("PUT", $"/v1/sites/{name}", """{"own":true}""");
+        }
     }
 }
 
