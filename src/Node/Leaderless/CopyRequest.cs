@@ -69,7 +69,7 @@ internal enum CopyQuestion : byte
 /// <param name="Record">What is to be merged, or the place up to which rows are compared; empty where neither is.</param>
 internal readonly record struct CopyRequest(CopyQuestion Question, byte[] Place, ulong Known, ReadOnlyMemory<byte> Record)
 {
-    /// <summary>Nodes before 0.4.0 take a generation with this bit for one that is past, and reject the write.</summary>
+    /// <summary>Nodes before 0.4.0 take a generation with this bit for a past one, and reject the write.</summary>
     private const ulong ReadWaits = 1ul << 63;
 
     /// <summary>Of a write, the generation in which its record was read.</summary>

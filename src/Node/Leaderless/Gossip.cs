@@ -71,8 +71,8 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ta
 
     /// <summary>
     /// Whether this replica is beyond the horizon of deletes. A generation becomes the least one only when every member
-    /// has it on its disk, so a folder that lacks it may have rows whose tombstones are forgotten. A new folder lacks it
-    /// too, but is neither complete nor has it got rows from others.
+    /// has it on its disk, so a folder that lacks it may have rows whose tombstones are forgotten. A new folder
+    /// lacks it too, but is neither complete nor has it got rows from others.
     /// </summary>
     public bool HasMissedDeletes(CopyFacts heard)
     {

@@ -10,7 +10,7 @@ internal enum RepeatKind
     /// <summary>There was none.</summary>
     First,
 
-    /// <summary>The client can't tell, and sends each attempt in this way. A browser repeats a request unasked.</summary>
+    /// <summary>The client can't tell, and marks each attempt so. A browser repeats a request unasked.</summary>
     Maybe,
 
     /// <summary>One may have been applied.</summary>

@@ -64,7 +64,9 @@ internal readonly record struct VersionedWrite(
     {
         // A repeat takes the time of its first attempt, so it loses to a later write that this node has not seen.
         var latest = Math.Max(floor, Tombstones.Latest(row.Seen));
-        var time = Wanted.Repetition?.FirstAt(Clock.Now) is { } first ? Math.Max(first, latest + 1) : Clock.Next(latest);
+        var time = Wanted.Repetition?.FirstAt(Clock.Now) is { } first
+            ? Math.Max(first, latest + 1)
+            : Clock.Next(latest);
 #if CHAOS
         time = StateMachine.Mutant.Is(StateMachine.Mutant.StampWithoutAsking) ? StateMachine.Mutant.LocalClock() : time;
 #endif

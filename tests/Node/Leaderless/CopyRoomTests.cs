@@ -311,6 +311,10 @@ public sealed class CopyRoomTests
         await using var copies = TestCopies.Start(3, $$"""{"key":"given","leaderless":{},"conflicts":"{{rule}}"}""");
         await copies[1].PutAsync("42", """{"a":1}""", All, ttlMs: 3_600_000);
         copies[3].IsAway = true;
+
+        // A comparison that has reached the node already must not see the move.
+        await copies[3].StopAsync();
+        copies[3].Begin();
         await copies[3].Node.Rows.MoveExpiryAsync(
             copies[3].Table, "42"u8.ToArray(), 0, new RowOptions(W: 1), null, TestContext.Current.CancellationToken);
         copies.Nodes.ToList().ForEach(node => node.Time.Ahead = TimeSpan.FromHours(2));

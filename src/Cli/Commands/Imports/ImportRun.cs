@@ -20,7 +20,8 @@ internal sealed record ImportPlan(string? Table, string Prefix, string? To, bool
     /// <summary>
     /// Whether a row is left out: it had a lease, and the file tells no time that a lease here can have.
     /// </summary>
-    internal bool LeavesOut(ImportedRow row) => row.IsLeased && !WithLeased && !(row.TimeLeft <= TimeSpan.FromDays(365));
+    internal bool LeavesOut(ImportedRow row) =>
+        row.IsLeased && !WithLeased && !(row.TimeLeft <= TimeSpan.FromDays(365));
 
     /// <summary>How long a row lives from now on; null for ever.</summary>
     internal TimeSpan? TimeToLiveOf(ImportedRow row) => row.IsLeased && WithLeased ? null : row.TimeLeft;

@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal static class HolderForwarding
 {
-    /// <summary>Has a holder answer the request, or redirects to one, unless this node is one or reaches none.</summary>
+    /// <summary>Forwards or redirects the request to a holder, unless this node is one or reaches none.</summary>
     /// <returns>Whether the request is answered. If not, nothing was done.</returns>
     public static ValueTask<bool> TryAsync(
         RequestContext request, Table table, byte[]? key, ReadOnlyMemory<byte> body) =>

@@ -10,7 +10,7 @@ internal static class LeaseChecks
     public static readonly TimeSpan LongestTtl = TimeSpan.FromHours(24);
     public static readonly TimeSpan ShortestTtl = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>As long as in a table without a leader, so that a row of any table can be imported into any other.</summary>
+    /// <summary>As long as in a table without a leader, so that any row can be imported into any table.</summary>
     public static readonly TimeSpan MaxRowTtl = TimeSpan.FromDays(365);
 
     /// <summary>Reads how long a lease lasts without a keep-alive.</summary>

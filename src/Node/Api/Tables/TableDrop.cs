@@ -25,8 +25,8 @@ internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(
     }
 
     /// <summary>
-    /// Drops a table. The leader's disk alone is too little for a table without a leader, since its replicas would go on
-    /// to acknowledge writes.
+    /// Drops a table. The leader's disk alone is too little for a table without a leader, since its replicas would
+    /// go on to acknowledge writes.
     /// </summary>
     public static ValueTask RunAsync(RequestContext request, string table, Precondition when)
     {
