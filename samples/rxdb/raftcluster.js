@@ -3,7 +3,8 @@ import { createRevision, deepEqual, getAssumedMasterState, now } from 'rxdb'
 import { replicateRxCollection } from 'rxdb/plugins/replication'
 import { Subject } from 'rxjs'
 
-const LONGEST_UPLOAD = 4 << 20
+const LONGEST_WRITES = (4 << 20) - 100 // the rest is for the device's id and the number
+const LONGEST_KEY = 1024
 const BATCH = 100
 const DEFINITION_INTERVAL = 15_000
 
@@ -23,10 +24,28 @@ export function replicateRaftCluster({
 
   // What RxDB does not know of a pushed document, by its id, until a pull has brought its merged row:
   //   doc, assumed  what RxDB pushed, and the row that RxDB took for its base
-  //   base          the row that the change was made to, as far as the cluster knows it
+  //   base          the row that the change was made to; the document's own, once the cluster has applied it
   //   isSent        the cluster has applied it, or may have
   //   refusal       the cluster did not take it. RxDB can't be told so without losing the document
-  const notes = openNotes(() => replication.internalReplicationState)
+  const notes = openNotes('n', () => replication.internalReplicationState)
+  const uploads = openUploads(cluster, openNotes('s', () => replication.internalReplicationState), {
+    isStopped: () => replication.isStopped(),
+    async onApplied(ids) {
+      for (const id of ids.filter(notes.has)) {
+        const { doc, assumed } = notes.get(id)
+        notes.set(id, { doc, assumed, base: rowOf(doc), isSent: true })
+      }
+      await notes.save()
+    },
+  })
+
+  // Notes and bases are only right while no upload is undecided. So writers take turns, and first finish the last one.
+  let turn = Promise.resolve()
+  function inTurn(work) {
+    const result = turn.then(notes.load).then(uploads.finish).then(work)
+    turn = result.catch(() => {})
+    return result
+  }
 
   // A document's changes up to this revision are older than what the device has.
   const floors = new Map()
@@ -40,11 +59,13 @@ export function replicateRaftCluster({
   async function pull(checkpoint = { next: 0 }) {
     await notes.load()
     definition ??= await cluster.definition()
+    if (await uploads.isPending()) await inTurn(() => {})
     const pushed = notes.entries().filter(([, note]) => !note.refusal).slice(0, BATCH)
 
     // RxDB ignores a pulled document until it has noted the end of that document's push.
     if (pushed.length > 0) await replication.internalReplicationState.streamQueue.up
     const settled = pushed.map(([id]) => [id, notes.get(id)]).filter(([, note]) => note && !note.refusal)
+    if (settled.length > 0) await pushReverted(settled)
     let position = quiet && deepEqual(quiet.checkpoint, checkpoint) ? quiet.position : checkpoint
     const docs = new Map()
     for (let isAtEnd = false; !isAtEnd && docs.size === 0;) {
@@ -70,7 +91,7 @@ export function replicateRaftCluster({
 
   // Reads one batch of the feed into docs. Returns the position behind it, and whether nothing more is there.
   async function readChanges(position, docs) {
-    const shownBy = definition
+    const shownBy = definition.tag
     let batch = await cluster.changes(position, '1ms')
 
     // Other columns change what every row shows, and the feed says nothing of that.
@@ -108,50 +129,56 @@ export function replicateRaftCluster({
     }
   }
 
-  // RxDB's rule: a returned document was not written, and all others were.
-  async function push(pushed) {
-    await notes.load()
-    const changes = pushed.map(({ assumedMasterState, newDocumentState: doc }) => {
-      const assumed = rowOf(assumedMasterState)
-      return { id: doc[primary], doc, assumed, base: assumed, value: rowOf(doc) }
+  // A document that was changed back after an interrupted push looks unchanged to RxDB, which then pushes nothing.
+  async function pushReverted(settled) {
+    const synced = await getAssumedMasterState(replication.internalReplicationState, settled.map(([id]) => id))
+    const unnoted = settled.filter(([id, { doc, assumed, isSent }]) =>
+      isSent && synced[id] && deepEqual(rowOf(synced[id].docData), assumed) && !deepEqual(rowOf(doc), assumed))
+    if (unnoted.length === 0) return
+    await push(async () => {
+      const shown = await collection.findByIds(unnoted.map(([id]) => id)).exec()
+      return unnoted
+        .filter(([id, note]) => notes.get(id) === note && deepEqual(rowOf(shown.get(id)?.toJSON()), note.assumed))
+        .map(([id]) => ({ assumedMasterState: synced[id].docData, newDocumentState: synced[id].docData }))
     })
-    await findBases(changes)
-    for (const { id, doc, assumed, base } of changes) notes.set(id, { doc, assumed, base, isSent: true })
-    await notes.save()
-    if (replication.isStopped()) return []
+  }
 
-    const refusals = await write(changes)
+  // RxDB's rule: a returned document was not written, and all others were.
+  async function push(select) {
+    // The app is called after the turn, because it may wait for a retry.
+    const refused = await inTurn(async () => noteAndWrite(await select()))
     const conflicts = []
-    for (const { id, doc, assumed, base } of changes) {
-      const { row, ...refusal } = refusals.get(id) ?? {}
-      if (refusal.code) await onRefused(refusal, doc)
-      if (refusal.code === 'conflict') conflicts.push(docOf(id, row ?? doc, !row))
-      const isKept = refusal.code && refusal.code !== 'conflict'
-      notes.set(id, { doc, assumed, base, isSent: !refusal.code, ...(isKept && { refusal }) })
+    for (const { id, note, refusal: { row, ...refusal } } of refused) {
+      await onRefused(refusal, note.doc)
+      const isConflict = refusal.code === 'conflict'
+      if (isConflict) conflicts.push(docOf(id, row ?? note.doc, !row))
+      if (notes.get(id) === note) notes.set(id, { ...note, isSent: false, ...(!isConflict && { refusal }) })
     }
     await notes.save()
     stream$.next('RESYNC')
     return conflicts
   }
 
-  // Corrects the bases that RxDB has wrong: after a refusal, and after an upload whose answer it never got.
-  async function findBases(changes) {
-    const unsure = []
-    for (const change of changes) {
-      const note = notes.get(change.id)
-      const isUnnoted = note?.isSent && deepEqual(note.assumed, change.assumed)
-      if (note?.refusal || isUnnoted) change.base = note.base
-      if (isUnnoted && !deepEqual(rowOf(note.doc), change.value)) unsure.push([change, rowOf(note.doc)])
-    }
-    const refusals = await write(unsure.map(([{ id, base }, value]) => ({ id, base, value })))
-    for (const [change, value] of unsure) {
-      if (!refusals.has(change.id)) change.base = value
-    }
+  async function noteAndWrite(pushed) {
+    const changes = pushed.map(({ assumedMasterState, newDocumentState: doc }) => {
+      const id = doc[primary]
+      const assumed = rowOf(assumedMasterState)
+
+      // RxDB has the wrong base after a refusal, and after an upload whose response it never got.
+      const note = notes.get(id)
+      const isUnnoted = note?.isSent && deepEqual(note.assumed, assumed)
+      return { id, doc, assumed, base: note?.refusal || isUnnoted ? note.base : assumed, value: rowOf(doc) }
+    })
+    for (const { id, doc, assumed, base } of changes) notes.set(id, { doc, assumed, base, isSent: true })
+    await notes.save()
+    if (replication.isStopped()) return []
+    return [...await write(changes)].map(([id, refusal]) => ({ id, note: notes.get(id), refusal }))
   }
 
   // Returns the refusals by id. That of a conflict has the cluster's row.
   async function write(changes) {
-    const refusals = await cluster.upload(changes.filter(({ base, value }) => base || value))
+    const refusals = await upload(changes.filter(({ base, value }) => !deepEqual(base, value)))
+    const again = []
     await Promise.all(changes.filter(({ id }) => refusals.get(id)?.code === 'conflict').map(async change => {
       const { id, base } = change
       const { row, text } = await cluster.read(id)
@@ -161,12 +188,29 @@ export function replicateRaftCluster({
       // A document hides two members of its row, and rounds numbers beyond 2^53. Neither is another's change.
       const isSame = name => name === primary || name === '_deleted' || deepEqual(row[name], base[name])
       if (!row || !base || columns.length === 0 || !columns.every(isSame)) return
-      const exact = new Map([...membersOf(text)].filter(([name]) => columns.includes(name)))
-      const again = (await cluster.upload([{ ...change, exact }])).get(id)
-      if (again) refusals.set(id, { ...again, row: (await cluster.read(id)).row })
-      else refusals.delete(id)
+      again.push({ ...change, exact: new Map([...membersOf(text)].filter(([name]) => columns.includes(name))) })
     }))
+    const left = await upload(again)
+    for (const { id } of again) {
+      if (left.has(id)) refusals.set(id, { ...left.get(id), row: (await cluster.read(id)).row })
+      else refusals.delete(id)
+    }
     return refusals
+  }
+
+  // A device's id turns merge rules on, and RxDB pushes states: all documents again, if it has lost its checkpoints.
+  // That would double each sum. So a change that meets another in such a column goes without the id, as a plain one.
+  async function upload(changes) {
+    definition ??= await cluster.definition()
+    const meetsRule = await Promise.all(changes.map(async ({ id, base, value }) => {
+      const changed = definition.merging.filter(name => value && !deepEqual(base?.[name], value[name]))
+      const row = changed.length > 0 && (await cluster.read(id)).row
+      return row && changed.some(name => !deepEqual(row[name], base?.[name]))
+    }))
+    return new Map([
+      ...await uploads.send(changes.filter((_, at) => !meetsRule[at]), true),
+      ...await uploads.send(changes.filter((_, at) => meetsRule[at]), false),
+    ])
   }
 
   async function watch() {
@@ -183,7 +227,7 @@ export function replicateRaftCluster({
     if (Date.now() - definitionTime > DEFINITION_INTERVAL) {
       definition = await cluster.definition()
       definitionTime = Date.now()
-      if (definition !== from.definition) stream$.next('RESYNC')
+      if (definition.tag !== from.definition) stream$.next('RESYNC')
     }
     const next = await cluster.wait(from, end.signal)
     if (!next) {
@@ -198,7 +242,7 @@ export function replicateRaftCluster({
   const stream$ = new Subject()
   const replication = replicateRxCollection({
     replicationIdentifier: `raftcluster:${table}/${prefix}`, ...options, collection,
-    pull: { handler: pull, batchSize: 1, stream$ }, push: { handler: push },
+    pull: { handler: pull, batchSize: 1, stream$ }, push: { handler: pushed => push(() => pushed) },
   })
   const end = new AbortController()
   replication.canceled$.subscribe(isCanceled => isCanceled && end.abort())
@@ -219,13 +263,17 @@ export function replicateRaftCluster({
 
     /** Sends a refused document again, as when its table has been made meanwhile. */
     async retry(id) {
-      const note = await refusedNote(id)
-      if (!note) return
-      const { row: _row, ...refusal } = (await write([{ id, base: note.base, value: rowOf(note.doc) }])).get(id) ?? {}
-      if (refusal.code) await onRefused(refusal, note.doc)
-      if (notes.get(id) !== note) return
-      notes.set(id, refusal.code ? { ...note, refusal } : { doc: note.doc })
-      await notes.save()
+      if (!await refusedNote(id)) return
+      const [refusal, doc] = await inTurn(async () => {
+        const note = notes.get(id)
+        if (!note?.refusal) return []
+        const refusals = await write([{ id, base: note.base, value: rowOf(note.doc) }])
+        const { row: _row, ...refusal } = refusals.get(id) ?? {}
+        if (notes.get(id) === note) notes.set(id, refusal.code ? { ...note, refusal } : { doc: note.doc })
+        await notes.save()
+        return [refusal, note.doc]
+      })
+      if (refusal?.code) await onRefused(refusal, doc)
       stream$.next('RESYNC')
     },
 
@@ -238,6 +286,57 @@ export function replicateRaftCluster({
       stream$.next('RESYNC')
     },
   })
+}
+
+/**
+ * Has the cluster apply each upload once. An upload is stored with the device's id and its number before it is sent,
+ * and is repeated until it has a response. Only one call may run at a time.
+ */
+function openUploads(cluster, store, { isStopped, onApplied }) {
+  const newDevice = () => ({ device: crypto.getRandomValues(new Uint32Array(4)).join('-'), number: 1 })
+
+  async function isPending() {
+    await store.load()
+    return Boolean(store.get('next')?.pending)
+  }
+
+  // Returns the refusals of the pending upload, or why it was rejected as a whole.
+  async function finish() {
+    while (await isPending()) {
+      await store.save()
+      if (isStopped()) throw new Error('the replication has stopped')
+      const { device, number, pending } = store.get('next')
+      const outcome = await cluster.upload(pending.writes, pending.isNumbered && { device, number })
+      if (outcome.isOutOfStep) {
+        // The cluster was restored or has forgotten the device, or the database was copied. The bases decide now.
+        store.set('next', { ...newDevice(), pending })
+        continue
+      }
+      const refused = new Set(outcome.refused?.map(({ id }) => Number(id)))
+      if (outcome.refused) await onApplied(pending.ids.filter((_, at) => !refused.has(at)))
+      store.set('next', { device, number: outcome.refused && pending.isNumbered ? number + 1 : number })
+      await store.save()
+      return outcome
+    }
+  }
+
+  // Returns the refusals by id. An upload that is too long or unreadable is halved, so that no document blocks others.
+  async function send(changes, isNumbered) {
+    if (changes.length === 0) return new Map()
+    const ids = changes.map(({ id }) => id)
+    const writes = cluster.writesOf(changes)
+    let outcome = { code: 'too-large', detail: 'an upload has at most 4 MiB' }
+    if (new Blob([writes]).size <= LONGEST_WRITES) {
+      store.set('next', { ...store.get('next') ?? newDevice(), pending: { ids, writes, isNumbered } })
+      outcome = await finish()
+    }
+    if (outcome.refused) return new Map(outcome.refused.map(refusal => [ids[refusal.id], refusal]))
+    if (ids.length === 1) return new Map([[ids[0], { ...outcome, ...cluster.placeOf(ids[0]), columns: [] }]])
+    const half = ids.length >> 1
+    return new Map([...await send(changes.slice(0, half), isNumbered), ...await send(changes.slice(half), isNumbered)])
+  }
+
+  return { isPending, finish, send }
 }
 
 /** The requests for the rows of one table and prefix. */
@@ -253,28 +352,26 @@ function connect({ url, table, prefix, headers, send }) {
     next ? [400, 410] : [],
     { signal, headers: { Accept: 'application/json', ...(session && { 'Raft-Session': session }) } })
 
-  // Without a device's id and number, the cluster compares each column with its base, so a repeat is harmless.
-  // An upload that is too long or unreadable is halved, so that no document blocks the others.
-  async function upload(changes) {
-    if (changes.length === 0) return new Map()
-    const writes = changes.map(({ id, base, value, exact }, at) => {
-      const row = JSON.stringify({ table, key: prefix + id, value }).slice(0, -1)
-      return `{"id":"${at}","rows":[${row},"base":${exact ? textOf(base, exact) : JSON.stringify(base)}}]}`
-    })
-    const body = new Blob([`{"writes":[${writes}]}`], { type: 'application/json' })
-    const response = body.size <= LONGEST_UPLOAD && await call('/v1/uploads', [400, 413], { method: 'POST', body })
-    if (response.ok) return new Map((await response.json()).refused.map(one => [changes[one.id].id, one]))
-    const detail = response ? await response.text() : 'an upload has at most 4 MiB'
-    if (changes.length === 1) {
-      const code = response.status === 400 ? 'malformed' : 'too-large'
-      return new Map([[changes[0].id, { code, table, key: prefix + changes[0].id, columns: [], detail }]])
-    }
-    const half = changes.length >> 1
-    return new Map([...await upload(changes.slice(0, half)), ...await upload(changes.slice(half))])
-  }
+  const placeOf = id => ({ table, key: prefix + id })
 
   return {
-    upload,
+    placeOf,
+
+    writesOf: changes => changes.map(({ id, base, value, exact }, at) => {
+      const row = JSON.stringify({ ...placeOf(id), value }).slice(0, -1)
+      return `{"id":"${at}","rows":[${row},"base":${exact ? textOf(base, exact) : JSON.stringify(base)}}]}`
+    }).join(),
+
+    async upload(writes, sender) {
+      const head = sender ? `"device":"${sender.device}","number":${sender.number},` : ''
+      const body = new Blob([`{${head}"writes":[${writes}]}`], { type: 'application/json' })
+      const response = await call('/v1/uploads', [400, 409, 413], { method: 'POST', body })
+      const text = await response.text()
+      if (response.ok) return { refused: JSON.parse(text).refused }
+      if (response.status !== 409) return { code: response.status === 400 ? 'malformed' : 'too-large', detail: text }
+      if (JSON.parse(text).code !== 'out-of-step') throw new Error(`/v1/uploads: ${text}`)
+      return { isOutOfStep: true }
+    },
 
     async changes(position, wait) {
       const response = await feed(position, wait)
@@ -302,18 +399,29 @@ function connect({ url, table, prefix, headers, send }) {
       }
     },
 
+    /** An id that the cluster rejects has no row. */
     async read(id) {
-      const response = await call(`/v1/tables/${table}/rows/${encodeURIComponent(prefix + id)}`, [404])
-      const text = await response.text()
+      const key = prefix + id
+      if (!key || /\p{Surrogate}/u.test(key) || new Blob([key]).size > LONGEST_KEY) return { row: null, revision: 0 }
+
+      // No URL's path can end in these keys.
+      const isListed = key === '.' || key === '..'
+      const path = isListed ? `?prefix=${key}&limit=1` : `/${encodeURIComponent(key)}`
+      const response = await call(`/v1/tables/${table}/rows${path}`, [400, 404])
+      const body = await response.text()
       const revision = Number(response.headers.get('Raft-Revision'))
-      return { row: response.ok ? JSON.parse(text) : null, text, revision }
+      if (!response.ok || (isListed && JSON.parse(body).items[0]?.key !== key)) return { row: null, revision }
+      const text = isListed ? membersOf(membersOf(body).get('items').slice(1, -1)).get('value') : body
+      return { row: JSON.parse(text), text, revision }
     },
 
-    /** Changes whenever the table's definition does. */
+    /** A tag that changes whenever the table's definition does, and the columns that have a merge rule. */
     async definition() {
       const response = await call(`/v1/tables/${table}`, [404])
-      await response.text()
-      return response.ok ? response.headers.get('ETag') : 'absent'
+      const text = await response.text()
+      if (!response.ok) return { tag: 'absent', merging: [] }
+      const merging = (JSON.parse(text).columns ?? []).filter(({ merge }) => ['sum', 'set', 'map'].includes(merge))
+      return { tag: response.headers.get('ETag'), merging: merging.map(({ name }) => name) }
     },
   }
 }
@@ -322,12 +430,12 @@ function connect({ url, table, prefix, headers, send }) {
  * A map that lies beside the replication's checkpoints, and is encrypted where the documents are. It is stored in
  * pages, so that a long first push does not write all of it again for each batch.
  */
-function openNotes(stateOf) {
+function openNotes(letter, stateOf) {
   const pages = []
   const pageOf = new Map()
   let loading
   let saving = Promise.resolve()
-  const itemOf = at => `n${at.toString(36)}`
+  const itemOf = at => letter + at.toString(36)
   const get = id => pageOf.get(id)?.notes.get(id)
 
   async function load() {

@@ -17,36 +17,57 @@ async function request(method, path, body) {
   return answer.json()
 }
 
-async function device(name, table = 'todos') {
+async function device(name, table = 'todos', prefix = 'ada/') {
   const database = await createRxDatabase({ name, storage: getRxStorageMemory(), multiInstance: false })
   const { todos } = await database.addCollections({ todos: { schema } })
   const state = { todos, refused: [], targets: [], losesAnswers: 0 }
   const replicate = () => replicateRaftCluster({
-    collection: todos, url, table, prefix: 'ada/', retryTime: 50,
+    collection: todos, url, table, prefix, retryTime: 50,
     onRefused: (refusal, doc) => state.refused.push(`${refusal.code}:${doc.title}`),
     fetch: async (target, init) => {
       state.targets.push(target)
+      if (state.isOffline) throw new Error('the device is offline')
+      const { onUpload } = state
       const answer = await fetch(target, init)
+      if (init.method === 'POST' && onUpload?.()) throw new Error('the answer is lost')
       if (init.method === 'POST' && state.losesAnswers-- > 0) throw new Error('the answer is lost')
       return answer
     },
   })
   state.start = () => {
     state.replication = replicate()
-    state.replication.error$.subscribe(error => console.error(name, error.parameters?.errors ?? error))
+    state.replication.error$.subscribe(error => {
+      if (!state.isOffline) console.error(name, error.parameters?.errors ?? error)
+    })
   }
   state.patch = async (id, change) => (await todos.findOne(id).exec()).incrementalPatch(change)
+
+  // The cluster applies the edit. The device gets no answer, and stays offline.
+  state.loseAnswerOf = async edit => {
+    await state.replication.awaitInSync()
+    const lost = new Promise(resolve => state.onUpload = () => {
+      Object.assign(state, { isOffline: true, onUpload: undefined })
+      resolve()
+      return true
+    })
+    await edit()
+    await lost
+  }
   state.start()
   return state
+}
+
+async function until(isMet) {
+  for (const begun = Date.now(); !await isMet() && Date.now() - begun < 120_000;) {
+    await new Promise(resolve => setTimeout(resolve, 20))
+  }
 }
 
 async function allShow(expected, ...devices) {
   for (const { todos } of devices) {
     const show = async () => (await todos.find().exec())
       .map(doc => `${doc.id}=${doc.title}${doc.done ? '!' : ''}`).join(' ')
-    for (const begun = Date.now(); await show() !== expected && Date.now() - begun < 120_000;) {
-      await new Promise(resolve => setTimeout(resolve, 20))
-    }
+    await until(async () => await show() === expected)
     assert.equal(await show(), expected)
   }
 }
@@ -132,5 +153,64 @@ const columns = [{ name: 'title', type: 'string' }, { name: 'done', type: 'boole
 await request('PUT', '/v1/tables/typed', { columns })
 tablet.start()
 await allShow('t=tea!', tablet)
+
+// The repeat of an upload neither conflicts with its own row nor undoes what others have done since.
+const counted = [...columns, { name: 'hours', type: 'number', default: 0, merge: 'sum' }]
+for (const [table, definition] of [['lost', {}], ['summed', { conflicts: 'merge', columns: counted }]]) {
+  await request('PUT', `/v1/tables/${table}`, definition)
+  const [ada, bob] = [await device(`${table}-ada`, table), await device(`${table}-bob`, table)]
+  const put = (id, row) => request('PUT', `/v1/tables/${table}/rows/ada/${id}`, row)
+  async function reconnect(expected, isKilled) {
+    if (isKilled) await ada.replication.cancel()
+    ada.isOffline = false
+    if (isKilled) ada.start()
+    await ada.replication.awaitInSync()
+    await allShow(expected, ada, bob)
+  }
+
+  for (const isKilled of [false, true]) {
+    await ada.loseAnswerOf(() => ada.todos.upsert({ id: 'a', title: 'buy', done: false, hours: 1 }))
+    await ada.patch('a', { title: 'buy milk' })
+    await put('a', { title: 'buy', done: true, hours: 1 })
+    await reconnect('a=buy milk!', isKilled)
+
+    await ada.loseAnswerOf(() => ada.patch('a', { done: false }))
+    await put('a', { title: 'undone', done: true, hours: 1 })
+    await reconnect('a=undone!', isKilled)
+
+    await ada.loseAnswerOf(() => ada.patch('a', { title: 'typo' }))
+    await ada.patch('a', { title: 'undone' })
+    await allShow('a=typo!', bob)
+    await reconnect('a=undone!', isKilled)
+
+    await ada.loseAnswerOf(() => ada.todos.upsert({ id: 'b', title: 'gone', done: false, hours: 1 }))
+    for (const id of ['a', 'b']) await fetch(`${url}/v1/tables/${table}/rows/ada/${id}`, { method: 'DELETE' })
+    await reconnect('', isKilled)
+  }
+
+  // A forgotten device goes on, and documents that are pushed anew add nothing to a sum.
+  for (const { key } of (await request('GET', '/v1/tables/$devices/rows')).items) {
+    assert.ok((await fetch(`${url}/v1/devices/${key}`, { method: 'DELETE' })).ok)
+  }
+  await bob.replication.cancel()
+  for (const { todos } of [ada, bob]) await todos.insert({ id: 'c', title: 'same', done: false, hours: 2 })
+  await until(async () => (await request('GET', `/v1/tables/${table}/rows`)).items.length > 0)
+  bob.start()
+  await bob.replication.awaitInSync()
+  const row = await request('GET', `/v1/tables/${table}/rows/ada/c`)
+  assert.deepEqual([row, ada.refused, bob.refused], [{ title: 'same', done: false, hours: 2 }, [], []])
+  for (const { replication } of [ada, bob]) await replication.cancel()
+}
+
+// No id stops the pull: neither one that the cluster rejects, nor one that no URL can name.
+await request('PUT', '/v1/tables/odd', {})
+const odd = await device('odd', 'odd', '')
+const rejected = ['a\u0000b', 'cut\ud83d', 'é'.repeat(600), 'x'.repeat(100_000)]
+await odd.todos.bulkInsert([...rejected, '.', '..'].map(id => ({ id, title: 'odd' })))
+await until(async () => (await odd.replication.refused()).length === rejected.length)
+assert.deepEqual(odd.refused, rejected.map(() => 'malformed:odd'))
+for (const id of rejected) await odd.replication.discard(id)
+await request('PUT', '/v1/tables/odd/rows/news', { title: 'news' })
+await allShow('.=odd ..=odd news=news', odd)
 console.log('done')
 process.exit(0)
