@@ -35,7 +35,9 @@ internal static partial class FileSync
     {
         if (OperatingSystem.IsWindows())
         {
+#pragma warning disable RS0030 // In the state machine only Storage/ calls this class.
             RandomAccess.FlushToDisk(file);
+#pragma warning restore RS0030
             return 0;
         }
 

@@ -200,6 +200,31 @@ public sealed class LockTests : IDisposable
     }
 
     [Fact]
+    public async Task Waiter_that_gives_up_at_a_silent_node_says_so_again()
+    {
+        using var givenUp = new CancellationTokenSource();
+        var repeated = new TaskCompletionSource<HttpMethod>(TaskCreationOptions.RunContinuationsAsynchronously);
+        using var client = _script
+            .Then(async _ =>
+            {
+                await givenUp.CancelAsync();
+                throw new OperationCanceledException(givenUp.Token);
+            })
+            .FallSilent(_time, TimeSpan.FromSeconds(2))
+            .Then(request =>
+            {
+                repeated.SetResult(request.Method);
+                return Task.FromResult(Script.Response(200, """{"revision":51}""", "application/json", []));
+            })
+            .Client(_time);
+
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(
+            () => client.Locks.AcquireAsync("jobs", _nameless, givenUp.Token));
+
+        Assert.Equal(HttpMethod.Delete, await repeated.Task.WaitAsync(Cancellation));
+    }
+
+    [Fact]
     public async Task A_lock_whose_lease_is_gone_is_lost_and_its_release_says_so()
     {
         using var client = _script

@@ -18,6 +18,7 @@ from stored import differences, unpack
 RELEASE = RELEASES["0.3.0"]
 PORTS = PORTS_WITH_LEARNERS
 EU = [name for name in PORTS if name.startswith("e")]
+VOTERS = EU[:3]
 WEBHOOKS = ["--webhook-allow", f"127.0.0.1:{WEBHOOK_PORT}"]
 
 
@@ -122,8 +123,9 @@ def check_data(programs, folder):
     yield from record.compare("no cluster")
     write_site_tokens(folder, {})
     with receiving(), Cluster(programs, folder, PORTS.values()) as cluster:
+        members = ",".join(f"{name}={Transport.url(PORTS[name][0])}/127.0.0.1:{PORTS[name][1]}" for name in VOTERS)
         for name in PORTS:
-            failover = ["--failover", "manual"] if name in EU else []
+            failover = ["--members", members, "--failover", "manual"] if name in VOTERS else []
             cluster.start(name, "--site-tokens", folder / f"{name[0]}-tokens", *WEBHOOKS, *failover)
         cluster.elect()
         wait("ready nodes", lambda: all(ask(port, "GET", "/readyz")[0] == 200 for port in cluster.ports))

@@ -42,7 +42,7 @@ public sealed class EtcdImportTests
         await there.CallAsync<AuthRoleGrantPermissionResponse>(
             "Auth/RoleGrantPermission", new AuthRoleGrantPermissionRequest { Name = "admin", Perm = keys });
         foreach (var (user, role) in ((string, string)[])[("ann", "admin"), ("root", "root"), ("web", "root"),
-            ("no:name", "admin")])
+            ("no/name", "admin")])
         {
             await there.CallAsync<AuthUserAddResponse>(
                 "Auth/UserAdd", new AuthUserAddRequest { Name = user, Options = new() { NoPassword = true } });
@@ -65,7 +65,7 @@ public sealed class EtcdImportTests
             (await node.GetAsync("/v1/tokens")).Json.GetProperty("items").EnumerateArray().Select(token =>
                 $"{token.GetProperty("name")} {token.GetProperty("role")} {(token.TryGetProperty("roles", out var roles) ? roles[0].GetString() : "")}"));
         Assert.Contains("'etcdctl user passwd ann'", first.Error, StringComparison.Ordinal);
-        Assert.Contains("The user 'no:name' is left out", first.Error, StringComparison.Ordinal);
+        Assert.Contains("The user 'no/name' is left out", first.Error, StringComparison.Ordinal);
         Assert.Contains("The user 'web' stays as it is", second.Error, StringComparison.Ordinal);
         Assert.DoesNotContain("'root'", second.Error, StringComparison.Ordinal);
     }

@@ -15,7 +15,7 @@ namespace RaftCluster.Tests.EndToEnd;
 internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
 {
     /// <summary>Pages write this for the id of the event that was taken last.</summary>
-    private const string ShownEvent = "812-0-3f9c";
+    private const string ShownEvent = "812-0-3f9c07d2a41be655";
 
     private static readonly string[] _known = ["curl ", "raftctl ", "raftcluster-node ", "printf "];
 
@@ -204,7 +204,7 @@ internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
     [GeneratedRegex(@"^exit code \d+(?:(?:, | or )\d+)*")]
     private static partial Regex ExitCodes();
 
-    [GeneratedRegex(@"(?<=""id"":"")\d+-\d+-[0-9a-f]{4}")]
+    [GeneratedRegex(@"(?<=""id"":"")\d+-\d+-[0-9a-f]{16}")]
     private static partial Regex EventId();
 
     [GeneratedRegex(@"\d+")]

@@ -19,7 +19,7 @@ public sealed class SetBackCopyTests : ClusterTests
         await Cluster.ReadyAsync();
         var (folder, old) = (Path.Combine(node.Settings.Data, "leaderless"), Path.Combine(Cluster.Folder, "old"));
         // A member without a vote holds rows only of a placed table.
-        var table = votes ? """{"leaderless":{}}""" : """{"leaderless":{"n":3}}""";
+        var table = votes ? """{"leaderless":{}}""" : """{"leaderless":{"n":3,"partitions":256}}""";
         Assert.Equal(201, (await other.SendAsync(HttpMethod.Put, "/v1/tables/carts", table)).Status);
         await WriteAsync(HttpMethod.Put, "gone", "{}");
         for (var row = 0; row < 20; row++)

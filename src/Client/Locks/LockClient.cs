@@ -133,20 +133,28 @@ public class LockClient
         catch (Exception) when (options.Owner is null)
         {
             // It may be granted for all that, now or later. Nobody else has this name, so nobody is robbed by its release.
-            await ForgetAsync(name, owner);
+            if (!await ForgetAsync(name, owner, _farewell))
+            {
+                // Leaving a silent node takes longer than the caller should wait, and others wait behind this owner.
+                _ = ForgetAsync(name, owner, timeout: null);
+            }
+
             throw;
         }
     }
 
-    private async Task ForgetAsync(string name, string owner)
+    /// <returns>False when no node has responded, so the owner may stay until its time to live ends.</returns>
+    private async Task<bool> ForgetAsync(string name, string owner, TimeSpan? timeout)
     {
         try
         {
-            _ = await ReleaseAsync(name, new LockRelease { Owner = owner, Patience = _farewell }, CancellationToken.None);
+            var release = new LockRelease { Owner = owner, Patience = timeout };
+            _ = await ReleaseAsync(name, release, CancellationToken.None);
+            return true;
         }
         catch (Exception failed) when (failed is RaftClusterException or ObjectDisposedException)
         {
-            // What is left of it ends with its time to live.
+            return failed is not ClusterUnavailableException and not OutcomeUnknownException;
         }
     }
 }

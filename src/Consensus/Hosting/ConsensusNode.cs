@@ -61,7 +61,7 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
     /// <summary>The holders of the copies of leaderless tables.</summary>
     internal ICopyHolders CopyHolders => _parts.Copies;
 
-    private RaftCore Core => _parts.Core;
+    internal RaftCore Core => _parts.Core;
 
     /// <inheritdoc cref="ConsensusParts.StartAsync"/>
     public Task StartAsync(CancellationToken token = default) => _parts.StartAsync(token);

@@ -51,7 +51,8 @@ internal sealed partial class ChangeHub : IAsyncDisposable
         Dropped = new DroppedHistory(this);
 
         // After an exception its buffer may miss changes, and nothing more may be served from it.
-        _running = BackgroundTasks.RunAsync("change feed", OnFailure.EndNode, _ => Task.Run(RunAsync), _stop.Token);
+        _running = BackgroundTasks.RunAsync(
+            "change feed", OnFailure.EndNode, _ => Task.Run(RunAsync, CancellationToken.None), _stop.Token);
     }
 
     /// <summary>The rows and the change log.</summary>

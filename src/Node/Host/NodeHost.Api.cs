@@ -21,7 +21,6 @@ using RaftCluster.Node.Space;
 using RaftCluster.Node.Subscriptions;
 using RaftCluster.Node.Subscriptions.Webhooks;
 using RaftCluster.Node.Supervision;
-using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Host;

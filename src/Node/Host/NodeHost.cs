@@ -143,7 +143,6 @@ internal sealed partial class NodeHost(
             var plan = MemoryPlan.OfProcess with { FeedBuffer = options.FeedBuffer };
             var connections = new NodeConnections(
                 ConnectionLimits.OfProcess(options.MaxConnections), logging, time, plan);
-            LogMemory(log, plan.Heap >> 20, plan.Requests >> 20);
             await using var leaderless = new LeaderlessNode(
                 LeaderlessOptions.Of(options, folder.Path, space) with
                 {
@@ -182,6 +181,7 @@ internal sealed partial class NodeHost(
                     logging.CreateLogger("RaftCluster.Node.Backups"))
                 : null;
             LogServing(log, options.Node, options.Cluster, Addresses.Show(options.Http), options.Peer.ToString(), Product.Version);
+            LogMemory(log, plan.Heap >> 20, plan.Requests >> 20);
             using var playing = new CancellationTokenSource();
             var rehearsal = Rehearsal.IsOfUse && Environment.GetEnvironmentVariable("RAFTCLUSTER_REHEARSAL") != "off"
                 ? Rehearsal.WhenCalmAsync(consensus, log, new LogRing(time), time, _ofLeaders.Concat(ApiListener.OfRequests()), playing.Token)

@@ -53,7 +53,8 @@ internal sealed class HandOff(CopyParts parts, Action<string> overflowed) : IAsy
             {
                 var hints = new Hints();
                 var running = BackgroundTasks.RunAsync(
-                    "hinted handoff", OnFailure.Restart, _ => Task.Run(() => RunAsync(node, hints)), _stopping.Token);
+                    "hinted handoff", OnFailure.Restart,
+                    _ => Task.Run(() => RunAsync(node, hints), CancellationToken.None), _stopping.Token);
                 _nodes[node] = lacking = (hints, running);
             }
 

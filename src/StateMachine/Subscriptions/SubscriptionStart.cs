@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text;
 using System.Text.Json;
 
@@ -24,7 +23,7 @@ public sealed record SubscriptionStart(long? From)
 
     /// <summary>Writes the row's value.</summary>
     public byte[] ToArray() => Encoding.UTF8.GetBytes(
-        From is { } from ? string.Create(CultureInfo.InvariantCulture, $"{{\"from\":{from}}}") : "{}");
+        From is { } from ? FormattableString.Invariant($"{{\"from\":{from}}}") : "{}");
 
     /// <summary>The first progress. It counts from the revision that its record says was written.</summary>
     public SubscriptionProgress ToProgress(ulong cluster) =>

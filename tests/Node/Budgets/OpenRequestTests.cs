@@ -105,9 +105,11 @@ public sealed class OpenRequestTests
         await node.SendAsync("PUT", "/v1/tables/t", """{"leaderless":{},"conflicts":"record"}""");
         var others = pool.Fill();
 
-        // Whichever comes first waits for memory, and the other finds no slot.
-        var lists = new[] { ListAsync(), ListAsync() };
-        var rejected = await await Task.WhenAny(lists);
+        // The first list waits for memory, so the second finds no slot.
+        Task<Http.Answer>[] lists = [ListAsync()];
+        await Eventually.HoldsAsync("the first list waits", () => node.Services.Budgets.WaitingRows.HasWaiters);
+        lists = [.. lists, ListAsync()];
+        var rejected = await lists[1];
         Assert.Contains("'requests'", rejected.Text, StringComparison.Ordinal);
 
         others.Dispose();

@@ -99,8 +99,8 @@ public sealed class EtcdAccessTests : IDisposable
         var root = new EtcdClient(node, ("token", Admin));
         await root.CallAsync<PutResponse>("KV/Put", Put("app/a"));
         await root.CallAsync<PutResponse>("KV/Put", Put("other"));
-        var others = await root.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { TTL = 60 });
-        Assert.Equal(4, others.ID);
+        var others = await root.CallAsync<LeaseGrantResponse>(
+            "Lease/LeaseGrant", new LeaseGrantRequest { ID = 4, TTL = 60 });
         await root.CallAsync<PutResponse>("KV/Put", new PutRequest { Key = Text("other"), Lease = others.ID });
         var before = node.Store.Applied.Revision;
 

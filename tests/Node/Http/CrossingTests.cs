@@ -186,7 +186,8 @@ public sealed class CrossingTests
     public async Task Row_that_is_too_long_as_it_would_be_kept_is_refused(string definition)
     {
         await using var node = await WithRowAsync(definition);
-        var row = $$"""{"v":"{{string.Concat(Enumerable.Repeat("😀", 90_000))}}"}""";
+        // The character has 2 bytes in the request, and 6 as an escape.
+        var row = $$"""{"v":"{{new string('\u0085', 200_000)}}"}""";
         Assert.Equal("too-large", (await node.SendAsync("PUT", $"{Rows}/long", row)).Code);
     }
 

@@ -53,6 +53,7 @@ public sealed partial class EveryEndpointInputTests
         ["query owner"] = ["", new string('o', 257)],
         ["query guard-table"] = ["t!", "$locks", ""],
         ["query fence"] = ["0", "x", "l;x"],
+        ["query dead"] = ["maybe", "1"],
         ["query force"] = ["maybe", "1"],
         ["query from"] = ["-1", "x", "", "99999999999999999999"],
         ["query table"] = ["", new string('t', 129)],

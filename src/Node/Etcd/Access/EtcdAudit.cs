@@ -1,6 +1,5 @@
 using System.Text.Json;
 using Google.Protobuf;
-using RaftCluster.Node.Api;
 using RaftCluster.Node.Auditing;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Wire;

@@ -30,8 +30,10 @@ public sealed class ForwardingTests
     {
         await using var cluster = await TestCluster.StartAsync(3);
         var (leader, follower) = await RolesAsync(cluster);
-        var answers = await leader.ProposeToAsync(follower.Status.Self, [Put("a")], TimeSpan.FromSeconds(10), Cancellation);
-        Assert.IsType<Proposal.NotLeader>(Assert.Single(answers!));
+        // A node forwards only to the leader that it knows, so this takes the link itself.
+        var link = leader.Core.Peers.Find(follower.Status.Self.Id)!.Link!;
+        var answers = await link.ProposeAsync([new([Put("a")], TimeSpan.FromSeconds(10))], Cancellation);
+        Assert.IsType<Proposal.NotLeader>(Assert.Single(Assert.Single(answers)!));
     }
 
     [Fact]
