@@ -21,6 +21,12 @@ internal sealed class BegunTables(string data)
     /// <summary>Adds tables; they are on the disk when this returns.</summary>
     public void Add(IEnumerable<long> more) => Change(tables => tables.UnionWith(more.Select(Name)));
 
+    /// <summary>Whether <see cref="AddHistory"/> was called for a history.</summary>
+    public bool HasHistory(ulong history) => Use(lines => lines.Contains(NameOfHistory(history)));
+
+    /// <summary>Notes that a folder here names a history exactly. Older versions keep the line as it is.</summary>
+    public void AddHistory(ulong history) => Change(lines => lines.Add(NameOfHistory(history)));
+
     /// <summary>Removes some tables.</summary>
     public void Remove(Func<long, bool> isLost) => Change(tables => tables.RemoveWhere(
         name => long.TryParse(name, CultureInfo.InvariantCulture, out var table) && isLost(table)));
@@ -38,6 +44,9 @@ internal sealed class BegunTables(string data)
     });
 
     private static string Name(long table) => table.ToString(CultureInfo.InvariantCulture);
+
+    private static string NameOfHistory(ulong history) =>
+        string.Create(CultureInfo.InvariantCulture, $"history {history:x16}");
 
     private bool Use(Func<HashSet<string>, bool> act)
     {

@@ -17,17 +17,59 @@ internal sealed record CopyLineage(ulong History, ImmutableArray<Ancestor> Ances
     /// <summary>Every frame between replicas carries the ancestors.</summary>
     private const int MaxAncestors = 8;
 
-    /// <summary>The last revision that another history has in common with this one; 0 for none.</summary>
-    public long SharedWith(ulong history) => history == History
-        ? long.MaxValue
-        : Ancestors.FirstOrDefault(ancestor => ancestor.History == history).Revision;
+    /// <summary>Stands for the histories before a recovery by an older version, which noted no lineage.</summary>
+    private const ulong Unrecorded = ulong.MaxValue;
+
+    /// <summary>The last revision that a folder has in common with this history; 0 for none.</summary>
+    /// <param name="note">The folder's note.</param>
+    /// <param name="hasRunHere">Whether an older version may have run it in this node's data folder.</param>
+    public long SharedWith(FolderNote note, bool hasRunHere)
+    {
+        if (note.History == History)
+        {
+            return long.MaxValue;
+        }
+
+        var at = IndexOf(note.History);
+        if (at < 0)
+        {
+            at = IndexOf(Unrecorded);
+        }
+
+        if (note.IsExact || (at < 0 && !hasRunHere))
+        {
+            return at < 0 ? 0 : Ancestors[at].Revision;
+        }
+
+        // The folder has run beyond each fork that is not later than its configuration.
+        var passed = at < 0 ? Ancestors : Ancestors[..(at + 1)];
+        var ahead = passed.Where(ancestor => ancestor.Index > note.Facts.Holders.Configuration).ToList();
+        if (ahead.Count > 0)
+        {
+            return ahead[^1].Revision;
+        }
+
+        // The lost end of a log may have had such a configuration too, so the last fork takes more evidence.
+        return hasRunHere ? long.MaxValue : Ancestors[0].Revision;
+    }
 
     /// <summary>The lineage of a history that goes on from another one.</summary>
     /// <param name="history">The new history.</param>
     /// <param name="parent">The other one.</param>
-    /// <param name="earlier">The ancestors that the folder knows already.</param>
-    public static CopyLineage Of(ulong history, ulong parent, CopyLineage? earlier) => new(
-        history, [.. (earlier?.Ancestors ?? []).Prepend(new Ancestor(parent, long.MaxValue)).Take(MaxAncestors)]);
+    /// <param name="index">The index of the new history's first configuration.</param>
+    /// <param name="parentEpoch">The epoch of the other one.</param>
+    /// <param name="earlier">The lineage that the folder knows already.</param>
+    public static CopyLineage Of(ulong history, ulong parent, long index, int parentEpoch, CopyLineage? earlier)
+    {
+        List<Ancestor> ancestors = [new Ancestor(parent, long.MaxValue, index)];
+        if (parentEpoch > 1 && earlier?.History != parent)
+        {
+            ancestors.Add(new Ancestor(Unrecorded, long.MaxValue, Index: 0));
+        }
+
+        ancestors.AddRange(earlier?.Ancestors ?? []);
+        return new CopyLineage(history, [.. ancestors.Take(MaxAncestors)]);
+    }
 
     /// <summary>The same, where nothing after a revision is shared.</summary>
     public CopyLineage ForkedAt(long revision) => this with
@@ -65,10 +107,11 @@ internal sealed record CopyLineage(ulong History, ImmutableArray<Ancestor> Ances
     {
         writer.Write(History);
         writer.Write((byte)Ancestors.Length);
-        foreach (var (history, revision) in Ancestors)
+        foreach (var (history, revision, index) in Ancestors)
         {
             writer.Write(history);
             writer.Write(revision);
+            writer.Write(index);
         }
     }
 
@@ -80,14 +123,17 @@ internal sealed record CopyLineage(ulong History, ImmutableArray<Ancestor> Ances
         var ancestors = ImmutableArray.CreateBuilder<Ancestor>(reader.Byte());
         while (ancestors.Count < ancestors.Capacity)
         {
-            ancestors.Add(new Ancestor(reader.UInt64(), reader.Int64()));
+            ancestors.Add(new Ancestor(reader.UInt64(), reader.Int64(), reader.Int64()));
         }
 
         return new CopyLineage(history, ancestors.MoveToImmutable());
     }
+
+    private int IndexOf(ulong history) => Ancestors.Select(ancestor => ancestor.History).ToList().IndexOf(history);
 }
 
 /// <summary>A history from which a cluster was recovered.</summary>
 /// <param name="History">Its id.</param>
 /// <param name="Revision">The last revision that the cluster has of it.</param>
-internal readonly record struct Ancestor(ulong History, long Revision);
+/// <param name="Index">The log index of the first configuration after it.</param>
+internal readonly record struct Ancestor(ulong History, long Revision, long Index);

@@ -78,9 +78,9 @@ internal sealed partial class FolderGuard(
     /// <summary>Writes the other members' marks to the disk.</summary>
     public Task KeepAsync() => _marks.KeepAsync(gossip.Members);
 
-    /// <summary>The last revision that a history has in common with the cluster's.</summary>
-    public long SharedWith(ulong history) =>
-        history == holders.HistoryId ? long.MaxValue : Lineage?.SharedWith(history) ?? 0;
+    /// <summary>The last revision that a folder which was set aside has in common with the cluster.</summary>
+    public long SharedWith(LocalCopy aside) =>
+        FolderNote.Of(aside, options.Node) is { } note ? FindFork(note, own.HasHeld(aside)) ?? 0 : 0;
 
     /// <summary>Takes a folder of a former history over, without the tables that the cluster does not share.</summary>
     /// <returns>Whether the folder is of this history now.</returns>
@@ -91,15 +91,15 @@ internal sealed partial class FolderGuard(
             return true;
         }
 
-        if (FindFork(former) is not { } fork)
+        if (FindFork(former, own.HasRunUnderOlderVersion) is not { } fork)
         {
             return false;
         }
 
         var copy = own.Open();
-        if (former != holders.HistoryId)
+        if (former.History != holders.HistoryId)
         {
-            await own.DropAfterAsync(fork).ConfigureAwait(false);
+            await own.DropAfterAsync(fork, former.IsExact).ConfigureAwait(false);
             await copy.ForgetDropsAsync().ConfigureAwait(false);
             layouts.Reset();
         }
@@ -110,11 +110,22 @@ internal sealed partial class FolderGuard(
     }
 
     /// <returns>Null while this node can't tell.</returns>
-    private long? FindFork(ulong former)
+    private long? FindFork(FolderNote note, bool hasRunHere)
     {
-        if (former == holders.HistoryId || Lineage is not null)
+        if (note.History == holders.HistoryId)
         {
-            return SharedWith(former);
+            return long.MaxValue;
+        }
+
+        if (Lineage is { } lineage)
+        {
+            return lineage.SharedWith(note, hasRunHere);
+        }
+
+        // No older version has run a cluster whose history has an id of its own.
+        if (options.Epoch == 1 && !note.IsExact && hasRunHere && holders.HistoryId == options.ClusterId)
+        {
+            return tables.Leaderless.Count > 0 ? long.MaxValue : null;
         }
 
         if (options.Epoch == 1)

@@ -15,7 +15,7 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ta
     private volatile Known? _kept;
     private volatile bool _wasStored;
     private volatile bool _hasHeard;
-    private volatile Former? _former;
+    private volatile FolderNote? _former;
     private ulong _keptHistory;
 
     /// <summary>The newest facts.</summary>
@@ -28,10 +28,10 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ta
     public (CopyFacts Facts, byte[] Encoded) Current => Newest() is var known ? (known.Facts, known.Encoded) : default;
 
     /// <summary>
-    /// The history that the folder names, while that may not be the cluster's. Until <see cref="Adopt"/> neither its
-    /// rows nor its facts count.
+    /// The folder's note, while the history that it names may not be the cluster's. Until <see cref="Adopt"/> neither
+    /// its rows nor its facts count.
     /// </summary>
-    public ulong? FormerHistory => Newest() is not null ? _former?.History : null;
+    public FolderNote? FormerHistory => Newest() is not null ? _former : null;
 
     /// <summary>The nodes that hold the copies.</summary>
     public CopyHolders Holders => Facts.Holders;
@@ -141,6 +141,7 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ta
         {
             await own.Open().NoteAsync(() => [.. BitConverter.GetBytes(holders.HistoryId), .. _known!.Encoded])
                 .ConfigureAwait(false);
+            own.NoteHistory(history);
             _kept = known;
             _keptHistory = history;
         }
@@ -164,20 +165,19 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ta
 
     private CopyFacts Stored(CopyHolders logged)
     {
-        if (own.Open().Facts is not { } note)
+        if (FolderNote.Of(own.Open(), options.Node) is not { } note)
         {
             return new CopyFacts(logged);
         }
 
-        var stored = CopyFacts.Read(note.AsSpan(sizeof(ulong)), options.Node);
-        if (BitConverter.ToUInt64(note) is var history && history != holders.HistoryId)
+        if (note.History != holders.HistoryId)
         {
-            _former = new Former(history, stored);
+            _former = note;
             return new CopyFacts(logged);
         }
 
         Resume();
-        return stored;
+        return note.Facts;
     }
 
     /// <summary>Goes on from an earlier process. The log may not have the drops yet that the folder knows.</summary>
@@ -186,8 +186,6 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ta
         _wasStored = true;
         Array.ForEach(own.Open().Dropped, tables.NoteDropped);
     }
-
-    private sealed record Former(ulong History, CopyFacts Facts);
 
     private sealed record Known(CopyFacts Facts, byte[] Encoded)
     {

@@ -42,6 +42,10 @@ internal static class LostRows
         return count;
     }
 
+    /// <summary>Whether a folder has any record of a table.</summary>
+    public static bool HasRecords(LocalCopy copy, long table) =>
+        RangesOf(table).SelectMany(range => CopyPage.ReadAll(copy, range)).Any(page => page.Rows.Count > 0);
+
     private static void Write(Utf8JsonWriter json, byte[] key, ShownRow row)
     {
         json.WriteStartObject();

@@ -44,6 +44,11 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
     /// <summary>The copy, when it is open.</summary>
     public LocalCopy? Current => Volatile.Read(ref _copy);
 
+    /// <summary>
+    /// Whether the open folder names another history, and yet an older version may have run it here in this one.
+    /// </summary>
+    public bool HasRunUnderOlderVersion { get; private set; }
+
     /// <summary>Opens the copy.</summary>
     /// <exception cref="ObjectDisposedException">The node stops.</exception>
     public LocalCopy Open()
@@ -59,8 +64,12 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
             if (_copy is null)
             {
                 var copy = OpenFolder();
+                var isFormer = FolderNote.Of(copy, options.Node) is { } note && note.History != holders.HistoryId;
+                HasRunUnderOlderVersion = isFormer && !_begun.HasHistory(holders.HistoryId) && HasHeld(copy);
                 TakeRestored(copy);
-                _begun.Add(copy.Tables.States.Keys);
+
+                // The next start must not take a folder that was only moved here for one that has run here.
+                _begun.Add(isFormer ? [] : copy.Tables.States.Keys);
                 Array.ForEach(Directory.GetFiles(options.Data, $"{BackupPrefix}*"), File.Delete);
                 _copy = copy;
             }
@@ -84,6 +93,17 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
     public bool IsIncomplete(long table) => Current?.Tables is { } kept && kept.Has(table)
         ? kept.CompletenessOf(table) == Completeness.Incomplete
         : table <= holders.LostUpTo || _begun.Has(table);
+
+    /// <summary>Whether this node has held a folder's tables. A crash may have left an empty one unnoted.</summary>
+    public bool HasHeld(LocalCopy copy) => copy.Tables.States.Keys.Any(_begun.Has)
+        && copy.Tables.States.Keys.All(table => _begun.Has(table) || !LostRows.HasRecords(copy, table));
+
+    /// <summary>Notes that the folder names a history, and that its tables are this node's in it.</summary>
+    public void NoteHistory(ulong history)
+    {
+        _begun.Add(Open().Tables.States.Keys);
+        _begun.AddHistory(history);
+    }
 
     /// <summary>Notes the tables that an earlier disk of this node may have had. The node knows that only until it restarts.</summary>
     public void NoteLosses() =>
@@ -137,18 +157,23 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
     /// Drops the tables that a former history made after a revision, since new tables get their revisions. This may be
     /// the last replica of their rows, so those go into files first.
     /// </summary>
-    public async Task DropAfterAsync(long revision)
+    /// <param name="revision">The last revision that the folder shares with the cluster.</param>
+    /// <param name="isCertain">Whether it shares no more. If not, no read counts a table that it empties.</param>
+    public async Task DropAfterAsync(long revision, bool isCertain)
     {
         var copy = Open();
-        foreach (var table in copy.Tables.States.Keys.Where(table => table > revision))
+        var lost = copy.Tables.States.Keys.Where(table => table > revision).ToList();
+
+        // The folder may have replaced one with which this node has acknowledged writes in a table of the cluster.
+        var served = definitions.OfVoters.Where(_ => !isCertain || holders.Holders.Others.Any())
+            .Select(table => table.Created).ToList();
+        _begun.Add(lost.Intersect(served));
+        foreach (var table in lost)
         {
             SaveLost(copy, table);
             await copy.ChangeAsync(kept => kept.Without(table)).ConfigureAwait(false);
         }
 
-        // The folder may have replaced one with which this node has acknowledged writes in a table of the cluster.
-        var served = definitions.OfVoters.Where(_ => holders.Holders.Others.Any())
-            .Select(table => table.Created).ToList();
         _begun.Remove(table => table > revision && !served.Contains(table));
         NoteLosses();
     }

@@ -126,7 +126,8 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
 
         // Before the identity: a node that does not know the ancestor takes its own replicas for foreign ones.
         var parent = IdOf(before) ^ (chosen.Members?.Origin ?? 0);
-        CopyLineage.Of(IdOf(identity), parent, CopyLineage.Load(chosen.Path)).Save(chosen.Path);
+        CopyLineage.Of(IdOf(identity), parent, chosen.Last.Index, before.Epoch, CopyLineage.Load(chosen.Path))
+            .Save(chosen.Path);
 
         // The identity first: with a new cluster id this node meets nobody of the old cluster, whatever a crash leaves of the rest.
         SmallFile.Replace(disk, Path.Combine(chosen.Path, SurvivingFolder.IdentityName), identity.ToJson());

@@ -8,6 +8,7 @@ public sealed class FolderGuardTests
 {
     private const ulong Former = 0;
     private const ulong Recovered = 7;
+    private const long ForkIndex = 5;
 
     private static readonly RowOptions _all = new(W: RowOptions.All, R: RowOptions.All);
     private static readonly RowOptions _alone = new(W: 1, R: 1);
@@ -213,20 +214,72 @@ public sealed class FolderGuardTests
         Assert.Equal("1", await copies[1].ValueAsync("k"));
     }
 
-    [Fact]
-    public void Second_recovery_shares_no_more_with_a_history_than_the_first()
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public async Task Folders_that_an_older_version_ran_after_a_recovery_keep_their_tables(int count)
     {
-        var first = CopyLineage.Of(2, parent: 1, earlier: null).ForkedAt(10);
-        var second = CopyLineage.Of(3, parent: 2, first).ForkedAt(20);
+        await using var copies = TestCopies.Start(count);
+        await copies[1].PutAsync("k", "{}", _all);
+        foreach (var node in copies.Nodes)
+        {
+            await NoteAsOlderVersionAsync(node, ForkIndex);
+        }
 
-        Assert.Equal((10, 20, 0), (second.SharedWith(1), second.SharedWith(2), second.SharedWith(9)));
+        await RecoverAsync(copies, fork: 0, [.. Enumerable.Range(1, count)]);
+        await AwaitAdoptionAsync(copies);
+
+        Assert.Equal("{}", await copies[1].ValueAsync("k", _all));
+        Assert.Empty(copies.Nodes.SelectMany(node => Directory.GetFiles(node.Data, "leaderless.lost-*")));
+    }
+
+    [Theory]
+    [InlineData(ForkIndex - 1, null)]
+    [InlineData(ForkIndex, "")]
+    [InlineData(ForkIndex, "TABLE\nhistory 0000000000000007\n")]
+    public async Task Table_that_may_have_been_the_clusters_is_not_served_empty(long configuration, string? made)
+    {
+        await using var copies = TestCopies.Start(1);
+        await copies[1].PutAsync("k", "{}");
+        var table = $"{copies[1].Table.Created}";
+        await NoteAsOlderVersionAsync(copies[1], configuration);
+        if (made is not null)
+        {
+            made = made.Replace("TABLE", table, StringComparison.Ordinal);
+            await File.WriteAllTextAsync(Path.Combine(copies[1].Data, "leaderless.made"), made, Cancellation);
+        }
+
+        await RecoverAsync(copies, fork: 0, 1);
+        await AwaitAdoptionAsync(copies);
+
+        Assert.IsType<RowOutcome.TooFewCopies>(await copies[1].GetAsync("k"));
+        Assert.Single(Directory.GetFiles(copies[1].Data, "leaderless.lost-*"));
+    }
+
+    private static async Task AwaitAdoptionAsync(TestCopies copies)
+    {
+        foreach (var node in copies.Nodes)
+        {
+            await Eventually.HoldsAsync(
+                "its folder counts", TimeSpan.Zero,
+                async () => await node.GetAsync("other", _alone) is not RowOutcome.FormerHistory);
+        }
+    }
+
+    /// <summary>Stops a node, and leaves the note of 0.3.0: the former history, and facts without a loss.</summary>
+    private static async Task NoteAsOlderVersionAsync(TestHolder node, long configuration)
+    {
+        await node.StopAsync();
+        var facts = new CopyFacts(node.Holders with { Configuration = configuration }).Encode();
+        await using var copy = LocalCopy.Open(node.Data, static failed => throw failed);
+        await copy.NoteAsync(() => [.. BitConverter.GetBytes(Former), .. facts.AsSpan(..^sizeof(long))]);
     }
 
     /// <summary>Restarts some nodes in a history of which only the first node knows the fork.</summary>
     private static async Task RecoverAsync(TestCopies copies, long fork, params int[] nodes)
     {
         await Task.WhenAll(nodes.Select(node => copies[node].StopAsync()));
-        CopyLineage.Of(Recovered, Former, earlier: null).ForkedAt(fork).Save(copies[1].Data);
+        CopyLineage.Of(Recovered, Former, ForkIndex, parentEpoch: 1, earlier: null).ForkedAt(fork).Save(copies[1].Data);
         foreach (var node in nodes)
         {
             copies[node].HistoryId = Recovered;
