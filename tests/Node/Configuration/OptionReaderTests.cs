@@ -220,7 +220,7 @@ public sealed class OptionReaderTests
         { "--node n1 --data d --log-level loud", "--log-level 'loud' is none of trace, debug, info, warning, error, none" },
         { "--node n1 --data d --heartbeat-interval 300ms", "--heartbeat-interval 300ms is too long: three must fit into the election timeout of 600ms" },
         { "--node n1 --data d --state-version 1", "--state-version '1' is no number from 2 to 6" },
-        { "--node n1 --data d --state-version 6", "--state-version '6' is no number from 2 to 6" },
+        { "--node n1 --data d --state-version 7", "--state-version '7' is no number from 2 to 6" },
         { "--node n1 --data d --failover never", "--failover 'never' is none of automatic, manual" },
         { "--node n1 --data d --failover manual", "--failover can't be manual: this node is the whole cluster, and leads from its start" },
         { "--node n1 --data d --trace-sample 1", "--trace-sample goes with --otlp-endpoint or OTEL_EXPORTER_OTLP_ENDPOINT" },
