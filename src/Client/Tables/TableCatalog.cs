@@ -13,8 +13,6 @@ public partial class TableCatalog
     /// <summary>So many others may define the table meanwhile.</summary>
     private const int MostTries = 20;
 
-    private const int DefaultPartitions = 256;
-
     private readonly Dispatcher _dispatcher;
     private readonly Requests _requests;
 
@@ -121,24 +119,6 @@ public partial class TableCatalog
         string name, ReadOnlyMemory<byte> definition, WriteOptions? options, string query, CancellationToken cancellation)
     {
         options = (options ?? WriteOptions.Default) with { ContentType = "application/json" };
-        if (options.When == Precondition.Absent && WithPartitions(definition) is { } placed)
-        {
-            try
-            {
-                return await PutAsync(name, placed, options, query, cancellation);
-            }
-            catch (RaftClusterException rejected) when (rejected.Problem?.Field == "leaderless.partitions")
-            {
-                // A cluster that can't place tables yet accepts the number of its voters without partitions.
-            }
-        }
-
-        return await PutAsync(name, definition, options, query, cancellation);
-    }
-
-    private async Task<DefineResult> PutAsync(
-        string name, ReadOnlyMemory<byte> definition, WriteOptions options, string query, CancellationToken cancellation)
-    {
         var answer = await _dispatcher.SendAsync(
             _requests.Write("table.define", HttpMethod.Put, $"{Path}/{KeyPath.Encode(name)}{query}", definition, options), cancellation);
         var replayed = answer.Headers.Replayed;
@@ -156,25 +136,6 @@ public partial class TableCatalog
                 Kept = body.Kept ?? [],
                 Warnings = body.Warnings ?? [],
             };
-    }
-
-    /// <summary>
-    /// States the partitions of a new table that has a number of replicas. Without them, a number that equals the voters
-    /// may mean a table of all voters.
-    /// </summary>
-    /// <returns>Null when there is nothing to add.</returns>
-    private static byte[]? WithPartitions(ReadOnlyMemory<byte> definition)
-    {
-        if (DefinitionMerge.Read(definition.Span) is not { } read
-            || read["leaderless"] is not JsonObject terms
-            || terms["n"]?.GetValueKind() != JsonValueKind.Number
-            || terms.ContainsKey("partitions"))
-        {
-            return null;
-        }
-
-        terms["partitions"] = DefaultPartitions;
-        return Encoding.UTF8.GetBytes(read.ToJsonString());
     }
 
     /// <summary>A table's definition; null when there is no such table.</summary>
