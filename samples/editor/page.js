@@ -8,6 +8,8 @@ import { WebsocketProvider } from 'y-websocket'
 import * as Y from 'yjs'
 
 const SAVED = 102
+const FIRST_TIMEOUT = 3000
+const MAXIMUM_TIMEOUT = 60_000
 const colors = ['#0969da', '#8250df', '#bf3989', '#1a7f37', '#9a6700']
 const logIn = async () => (await fetch('/login', { method: 'POST' })).json()
 const show = text => { document.querySelector('#state').textContent = text }
@@ -24,8 +26,27 @@ new IndexeddbPersistence('team/plan', doc)
 const provider = new WebsocketProvider(addresses[turn % addresses.length], 'team/plan', doc,
   { protocols: ['raftcluster', `bearer.${token}`], disableBc: true })
 
+// A frozen node closes nothing, so the page leaves a node that is slow to connect or to save. The timeout doubles each
+// time, so that a slow link gets through too.
+let timeout = FIRST_TIMEOUT
+let timer
+function expectResponse () {
+  timer ??= setTimeout(() => {
+    timeout = Math.min(timeout * 2, MAXIMUM_TIMEOUT)
+    provider.disconnect()
+    provider.connect()
+  }, timeout)
+}
+function stopTimer () {
+  clearTimeout(timer)
+  timer = undefined
+}
+expectResponse()
+provider.on('status', ({ status }) => status === 'connecting' && expectResponse())
+
 // Any node will do. In production a load balancer chooses one.
 provider.on('connection-close', () => {
+  stopTimer()
   provider.serverUrl = addresses[++turn % addresses.length]
   show('Offline: edits are kept in this browser')
 })
@@ -42,13 +63,22 @@ let asked = 0
 function askSaved () {
   if (provider.wsconnected) {
     show('Saving')
+    expectResponse()
     provider.ws.send(encoding.encode(encoder => {
       encoding.writeVarUint(encoder, SAVED)
       encoding.writeVarString(encoder, `${++asked}`)
     }))
   }
 }
-provider.messageHandlers[SAVED] = (_, decoder) => decoding.readVarString(decoder) === `${asked}` && show('Saved')
+provider.messageHandlers[SAVED] = (_, decoder) => {
+  stopTimer()
+  if (decoding.readVarString(decoder) === `${asked}`) {
+    timeout = FIRST_TIMEOUT
+    show('Saved')
+  } else {
+    expectResponse()
+  }
+}
 provider.on('sync', isSynced => isSynced && askSaved())
 doc.on('update', (_, origin) => origin !== provider && askSaved())
 

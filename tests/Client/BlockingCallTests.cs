@@ -61,6 +61,51 @@ public sealed class BlockingCallTests : NodeTests
     }
 
     [Fact]
+    public async Task Renewals_that_find_no_free_thread_start_without_blocking()
+    {
+        var threads = new RenewalThreads();
+        var release = new TaskCompletionSource();
+        var renewals = Enumerable.Range(0, RenewalThreads.MaximumThreads * 2)
+            .Select(_ => StartRenewal(threads, release.Task))
+            .ToArray();
+
+        var blocked = await Task.WhenAll(renewals).WaitAsync(Cancellation);
+        release.SetResult();
+
+        Assert.Equal(RenewalThreads.MaximumThreads - 1, blocked.Count(blocks => blocks));
+    }
+
+    [Fact]
+    public async Task Probes_leave_the_pool_once_a_call_has_blocked()
+    {
+        var probed = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
+        var isProbing = false;
+        var options = ClientOptions with
+        {
+            Endpoints = [Url],
+            TokenProvider = _ =>
+            {
+                if (Volatile.Read(ref isProbing))
+                {
+                    probed.TrySetResult(BlockingCalls.IsOn && !Thread.CurrentThread.IsThreadPoolThread);
+                }
+
+                return default;
+            },
+        };
+        using var transport = new Transport(options);
+        var monitor = new NodeMonitor(options, transport.Http, transport);
+        using var request = new HttpRequestMessage(HttpMethod.Get, new Uri(Url, "/readyz"));
+        using var timer = new AttemptTimer(monitor, Url, new(Hour, Hour, LeavesSilentNode: false), Cancellation);
+        using var response = OnThisThread(() => transport.SendAsync(request, Url, timer));
+        Volatile.Write(ref isProbing, true);
+
+        Assert.False(monitor.Check(Url));
+
+        Assert.True(await probed.Task.WaitAsync(Cancellation));
+    }
+
+    [Fact]
     public void Client_takes_the_clock_of_its_settings_and_not_the_applications()
     {
         var own = new VirtualTime();
@@ -84,6 +129,23 @@ public sealed class BlockingCallTests : NodeTests
 
         Assert.Null(await Record.ExceptionAsync(async () => await held.DisposeAsync()));
         Assert.Null(await Record.ExceptionAsync(async () => await lease.DisposeAsync()));
+    }
+
+    /// <returns>Whether the renewal blocks its thread, which it then does until the release.</returns>
+    private static Task<bool> StartRenewal(RenewalThreads threads, Task release)
+    {
+        var started = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
+        _ = threads.CreateTimer(_ => Renew(), state: null, TimeSpan.Zero, Timeout.InfiniteTimeSpan);
+        return started.Task;
+
+        void Renew()
+        {
+            started.SetResult(BlockingCalls.IsOn);
+            if (BlockingCalls.IsOn)
+            {
+                release.GetAwaiter().GetResult();
+            }
+        }
     }
 
     private static T OnThisThread<T>(Func<Task<T>> call) => BlockingCalls.Run(() =>

@@ -6,8 +6,14 @@ namespace RaftCluster.Client;
 /// </summary>
 internal sealed class RenewalThreads : TimeProvider
 {
-    /// <summary>Each renewal that waits for a node takes a thread.</summary>
-    private const int MaximumThreads = 64;
+    /// <summary>
+    /// Each renewal that waits for a node takes a thread. The last thread never blocks: it starts asynchronously the
+    /// renewals that find no other, so the threads don't limit the number of leases.
+    /// </summary>
+    internal const int MaximumThreads = 64;
+
+    /// <summary>How long a due timer waits for a thread that may block, so that a short burst needs no pool.</summary>
+    private static readonly TimeSpan _maximumDelay = TimeSpan.FromMilliseconds(200);
 
     private static readonly TimeSpan _idleTimeout = TimeSpan.FromSeconds(10);
 
@@ -62,9 +68,9 @@ internal sealed class RenewalThreads : TimeProvider
 
     private void Work()
     {
-        BlockingCalls.IsOn = true;
-        while (Next() is { } timer)
+        while (Next(out var isLastThread) is { } timer)
         {
+            BlockingCalls.IsOn = !isLastThread;
             timer.Fire();
             lock (_gate)
             {
@@ -74,7 +80,7 @@ internal sealed class RenewalThreads : TimeProvider
     }
 
     /// <returns>The next timer, once it is due; null when this thread is to end.</returns>
-    private Timer? Next()
+    private Timer? Next(out bool isLastThread)
     {
         var idleSince = GetTimestamp();
         lock (_gate)
@@ -83,6 +89,12 @@ internal sealed class RenewalThreads : TimeProvider
             {
                 var first = _due.Min;
                 var wait = first is null ? _idleTimeout : GetElapsedTime(GetTimestamp(), first.DueAt);
+                isLastThread = _free == 1 && _threads == MaximumThreads;
+                if (isLastThread)
+                {
+                    wait += _maximumDelay;
+                }
+
                 if (wait <= TimeSpan.Zero)
                 {
                     _ = _due.Remove(first!);

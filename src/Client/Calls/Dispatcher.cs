@@ -27,7 +27,7 @@ internal sealed class Dispatcher(
     private Gatherer? _gatherer;
 
     internal Dispatcher(RaftClusterOptions options, Transport transport, SessionKeeper session)
-        : this(options, transport, new NodeMonitor(options, transport.Http), session)
+        : this(options, transport, new NodeMonitor(options, transport.Http, transport), session)
     {
     }
 

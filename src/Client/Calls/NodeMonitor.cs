@@ -9,7 +9,7 @@ namespace RaftCluster.Client;
 /// lost its leader while another one has a leader is cut off, and counts as silent too: it would keep a wait for ever.
 /// </summary>
 /// <remarks>It has no timer: attempts that wait drive it, so an idle client and a quick call send no probe.</remarks>
-internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker http)
+internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker http, Transport? transport = null)
 {
     private const int LongestProbeResponse = 64 << 10;
 
@@ -146,7 +146,35 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
         }
 
         // The probe belongs to no caller's trace or synchronization context.
+        if (transport is { HasBlocked: true })
+        {
+            // Blocking calls and renewals must leave a silent node while the thread pool is starved, too.
+            var thread = new Thread(() => BlockingCalls.Run(() => ProbeAsync(node)))
+            {
+                IsBackground = true,
+                Name = "RaftCluster probe",
+            };
+            thread.UnsafeStart();
+            return;
+        }
+
         _ = ThreadPool.UnsafeQueueUserWorkItem(probed => _ = ProbeAsync(probed), node, preferLocal: false);
+    }
+
+    private async Task<HttpResponseMessage> SendProbeAsync(
+        HttpRequestMessage request, Uri endpoint, CancellationToken cancellation)
+    {
+        if (transport is null || !BlockingCalls.IsOn)
+        {
+            return await http.SendAsync(request, cancellation);
+        }
+
+        // The timer gets a monitor of its own: a probe starts no probes, and a proxy's bytes are not the node's.
+        var unwatched = new NodeMonitor(options with { Endpoints = [endpoint] }, http);
+        var limit = _probeTimeout + Interval;
+        var limits = new AttemptLimits(limit, limit, LeavesSilentNode: false);
+        using var timer = new AttemptTimer(unwatched, endpoint, limits, cancellation);
+        return await transport.SendAsync(request, endpoint, timer);
     }
 
     private async Task ProbeAsync(Node node)
@@ -155,7 +183,7 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
         {
             using var timeout = new CancellationTokenSource(_probeTimeout + Interval, _time);
             using var request = Requests.Message(options, HttpMethod.Get, node.Endpoint, "/readyz?exclude=store");
-            using var response = await http.SendAsync(request, timeout.Token);
+            using var response = await SendProbeAsync(request, node.Endpoint, timeout.Token);
             // A node that is not ready, or rejects the probe, is there. A proxy may speak for one that is not.
             if (response.StatusCode is HttpStatusCode.BadGateway or HttpStatusCode.GatewayTimeout)
             {

@@ -17,6 +17,7 @@ internal sealed class Transport : IDisposable
     private const int UnsentLimit = 64 << 10;
 
     private readonly HttpMessageInvoker? _blocking;
+    private volatile bool _hasBlocked;
 
     /// <exception cref="IOException">A file that the options name can't be read.</exception>
     internal Transport(RaftClusterOptions options)
@@ -39,6 +40,9 @@ internal sealed class Transport : IDisposable
 
     internal HttpMessageInvoker Http { get; }
 
+    /// <summary>Whether a request has gone over a blocking connection, so that a caller may rely on them.</summary>
+    internal bool HasBlocked => _hasBlocked;
+
     /// <summary>Sends a request whose whole response is then read. Inside a blocking call it blocks.</summary>
     internal Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, Uri endpoint, AttemptTimer timer)
     {
@@ -47,6 +51,7 @@ internal sealed class Transport : IDisposable
             return Http.SendAsync(request, timer.Token);
         }
 
+        _hasBlocked = true;
         request.Options.Set(BlockingHandler.Timer, timer);
         return _blocking.SendAsync(request, timer.Token);
     }
