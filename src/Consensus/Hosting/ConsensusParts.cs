@@ -52,6 +52,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
             log, rows, progress, revisions, core.Proposer, core.States, options.Measures, time, stopOverRows)
         {
             Leads = () => raft.LeadsWithCommit,
+            TermApplied = core.Proposer.TermApplied,
             FirstWrite = storage.FirstWrite.Note,
         };
         raft.FirstWrite = storage.FirstWrite.Index;

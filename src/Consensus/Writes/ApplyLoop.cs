@@ -54,6 +54,9 @@ internal sealed class ApplyLoop(
     /// <summary>Told of the history's first write, before anybody else is.</summary>
     public Action<AppliedPosition>? FirstWrite { private get; init; }
 
+    /// <summary>Told the term of each entry that is applied.</summary>
+    public Action<long>? TermApplied { private get; init; }
+
     private bool IsAwaited =>
         progress.Committed - progress.Applied.Reached > MostBehind || progress.Applied.IsAwaited || revisions.IsAwaited || Leads()
         || log.BytesFrom(progress.Applied.Reached + 1) > MostBytesBehind;
@@ -201,6 +204,7 @@ internal sealed class ApplyLoop(
                     progress.Applied.Advance(applied);
                 }
 
+                TermApplied?.Invoke(entry.Term);
                 if (entry.Kind == LogEntryKind.Command)
                 {
                     proposer.Applied(entry, outcomes, begun);

@@ -36,6 +36,9 @@ internal sealed class Batch(RequestId id, PendingProposal[] proposals)
 
     public PendingProposal[] Proposals => proposals;
 
+    /// <summary>The term of its entry.</summary>
+    public long Term { get; set; }
+
     /// <summary>When its entry was made.</summary>
     public long ProposedAt { get; set; }
 

@@ -35,6 +35,7 @@ internal sealed partial class Proposer(
     private readonly Queue<PendingProposal> _waiting = new();
     private long _waitingBytes;
     private int _underWay;
+    private long _appliedTerm;
     private volatile bool _paused;
     private TaskCompletionSource? _drained;
 #if CHAOS
@@ -236,6 +237,38 @@ internal sealed partial class Proposer(
         }
     }
 
+    /// <summary>
+    /// An entry of a term is applied, so no entry of an earlier term follows. A deposed leader's callers must not wait
+    /// for theirs: a request for a lock would do so for its whole wait. A snapshot may have had such an entry, so its
+    /// outcome is unknown.
+    /// </summary>
+    public void TermApplied(long term)
+    {
+        if (term <= _appliedTerm)
+        {
+            return;
+        }
+
+        _appliedTerm = term;
+#if CHAOS
+        if (Mutant.Is(Mutant.StaleContext))
+        {
+            return;
+        }
+
+#endif
+        foreach (var (id, batch) in _batches)
+        {
+            if (batch.Term < term && _batches.TryRemove(id, out _))
+            {
+                foreach (var proposal in batch.Proposals)
+                {
+                    proposal.TrySetResult(new Proposal.Unknown("the leader changed before the write was confirmed"));
+                }
+            }
+        }
+    }
+
     private async Task ReplicateAsync(Batch batch)
     {
         var transactions = new ReadOnlyMemory<byte>[batch.Proposals.Length];
@@ -248,6 +281,7 @@ internal sealed partial class Proposer(
         var term = leaderTerm();
         var entry = new ProposedEntry(
             term, EntryCodec.ComposeEntryUnder(versions.Current, batch.Id, now, transactions));
+        batch.Term = term;
         _batches[batch.Id] = batch;
         var begun = batch.ProposedAt = time.GetTimestamp();
         try
@@ -276,7 +310,7 @@ internal sealed partial class Proposer(
             }
 
             // Once appended, the entry may be committed yet, by this node or a later leader: it is answered when it is
-            // applied here, or its caller cancels.
+            // applied here, when a later term is, or when its caller cancels.
         }
         finally
         {

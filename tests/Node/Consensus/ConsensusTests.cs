@@ -118,6 +118,27 @@ public sealed class ConsensusTests
     }
 
     [Fact]
+    public async Task Write_of_a_deposed_leader_ends_when_a_later_term_is_applied()
+    {
+        await using var cluster = await TestCluster.StartAsync(3);
+        var leader = await cluster.LeaderAsync(Cancellation);
+        await Done(leader, "a", "1");
+        foreach (var other in cluster.Members.Where(member => member != leader.Status.Self).ToArray())
+        {
+            await cluster.StopAsync(other.Id);
+        }
+
+        var last = leader.Status.LastIndex;
+        var write = leader.ProposeAsync(TestCluster.Put("a", "2"), Durability.Quorum, Cancellation).AsTask();
+        await EndToEnd.Cluster.Eventually.HoldsAsync(
+            "the entry is appended", () => write.IsCompleted || leader.Status.LastIndex > last);
+        leader.Core.Proposer.TermApplied(leader.Status.Term + 1);
+
+        // A leader that has stepped down before the write has not appended it.
+        Assert.True(await write is Proposal.Unknown or Proposal.NotLeader);
+    }
+
+    [Fact]
     public async Task Durability_all_says_whether_every_voter_has_it()
     {
         await using var cluster = await TestCluster.StartAsync(3);
