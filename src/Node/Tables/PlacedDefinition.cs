@@ -1,6 +1,5 @@
 using System.Numerics;
 using System.Text.Json;
-using RaftCluster.Node.Configuration;
 using RaftCluster.StateMachine.Copies;
 
 namespace RaftCluster.Node.Tables;
@@ -28,7 +27,7 @@ internal static class PlacedDefinition
         {
             JsonValueKind.String when json.GetString()!.Equals("all", StringComparison.OrdinalIgnoreCase) =>
                 LeaderlessSettings.All,
-            JsonValueKind.Number when WholeNumber.IntOf(json) is >= 1 and var count => count,
+            JsonValueKind.Number when json.TryGetInt32(out var count) && count >= 1 => count,
             _ => null,
         };
         return n is null ? new Fault("", "is a number of copies, from 1 on; without it every voter has a copy") : null;
@@ -37,7 +36,7 @@ internal static class PlacedDefinition
     /// <summary>Reads <c>partitions</c>.</summary>
     public static Fault? ReadPartitions(JsonElement json, out int partitions)
     {
-        partitions = WholeNumber.IntOf(json) ?? 0;
+        partitions = json.ValueKind == JsonValueKind.Number && json.TryGetInt32(out var count) ? count : 0;
         return BitOperations.IsPow2(partitions) && partitions <= CopyKey.MostPartitions
             ? null
             : new Fault(
@@ -51,12 +50,6 @@ internal static class PlacedDefinition
     public static Fault? Decide(LeaderlessSettings? before, ClusterSize cluster, ref LeaderlessSettings wanted)
     {
         var isPlaced = before is null ? wanted.N > 0 && cluster.MayPlace : before.Partitions > 0;
-        if (isPlaced && wanted.N == LeaderlessSettings.All && before?.N == cluster.Voters)
-        {
-            // To a program of 0.2.0, "all" and the number of voters are the same definition.
-            wanted = wanted with { N = before.N };
-        }
-
         if ((isPlaced ? CheckPlaced(before, cluster, wanted) : CheckOfVoters(before, cluster, wanted)) is { } fault)
         {
             return fault;

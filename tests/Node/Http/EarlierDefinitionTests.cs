@@ -35,7 +35,7 @@ public sealed class EarlierDefinitionTests
         node.Consensus.StateVersion = EntryFormats.OfPlacement;
         Assert.Equal(201, (await node.SendAsync("PUT", Table, $$"""{"leaderless":{{terms}} }""")).Status);
 
-        var again = await node.SendAsync("PUT", Table, """{"leaderless":{"n":"all"}}""");
+        var again = await node.SendAsync("PUT", Table, """{"leaderless":{}}""");
 
         Assert.Equal((200, isPlaced), (again.Status, again.Json.TryGetProperty("kept", out _)));
         var stored = (await node.GetAsync(Table)).Json.GetProperty("leaderless");

@@ -1,5 +1,4 @@
 using RaftCluster.Node.Leaderless;
-using RaftCluster.Node.Tables;
 using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 
@@ -27,6 +26,7 @@ public sealed class PlacedTableTests
 
     [Theory]
     [InlineData("""{"n":2}""", "leaderless.n")]
+    [InlineData("""{"n":"all"}""", "leaderless.n")]
     [InlineData("""{"n":0}""", "leaderless.n")]
     [InlineData("""{"n":1,"w":2}""", "leaderless.w")]
     [InlineData("""{"partitions":3}""", "leaderless.partitions")]
@@ -39,15 +39,6 @@ public sealed class PlacedTableTests
         var answer = await node.SendAsync("PUT", "/v1/tables/t", $"{{\"leaderless\":{terms}}}");
 
         Assert.Equal((400, field), (answer.Status, answer.Field));
-    }
-
-    [Fact]
-    public void Placed_table_with_fewer_replicas_than_voters_cannot_become_all()
-    {
-        var wanted = new LeaderlessSettings(N: LeaderlessSettings.All);
-        var placed = new LeaderlessSettings(N: 2) { Partitions = 4 };
-
-        Assert.Equal("leaderless.n", PlacedDefinition.Decide(placed, new ClusterSize(3, 3, true), ref wanted)?.Place);
     }
 
     [Fact]
