@@ -1,5 +1,6 @@
 using System.Numerics;
 using System.Text.Json;
+using RaftCluster.Node.Configuration;
 using RaftCluster.StateMachine.Copies;
 
 namespace RaftCluster.Node.Tables;
@@ -27,7 +28,7 @@ internal static class PlacedDefinition
         {
             JsonValueKind.String when json.GetString()!.Equals("all", StringComparison.OrdinalIgnoreCase) =>
                 LeaderlessSettings.All,
-            JsonValueKind.Number when json.TryGetInt32(out var count) && count >= 1 => count,
+            JsonValueKind.Number when WholeNumber.IntOf(json) is >= 1 and var count => count,
             _ => null,
         };
         return n is null ? new Fault("", "is a number of copies, from 1 on; without it every voter has a copy") : null;
@@ -36,7 +37,7 @@ internal static class PlacedDefinition
     /// <summary>Reads <c>partitions</c>.</summary>
     public static Fault? ReadPartitions(JsonElement json, out int partitions)
     {
-        partitions = json.ValueKind == JsonValueKind.Number && json.TryGetInt32(out var count) ? count : 0;
+        partitions = WholeNumber.IntOf(json) ?? 0;
         return BitOperations.IsPow2(partitions) && partitions <= CopyKey.MostPartitions
             ? null
             : new Fault(
