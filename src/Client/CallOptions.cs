@@ -82,5 +82,11 @@ public sealed record WriteOptions
     /// </summary>
     public TimeSpan? RepeatsAfter { get; init; }
 
+    /// <summary>
+    /// For a put: whether the row comes from an export. It may then have up to 5 MiB, and a past revision as its key in
+    /// a table that makes such keys. Nodes before 0.4.0 reject that.
+    /// </summary>
+    public bool IsImport { get; init; }
+
     internal static WriteOptions Default { get; } = new();
 }

@@ -30,7 +30,11 @@ public abstract record PutResult
     /// <param name="Revision">The revision of the write.</param>
     /// <param name="Version">How often the row was written since it was made.</param>
     /// <param name="Created">Whether the row is new.</param>
-    public sealed record Written(long Revision, long Version, bool Created) : PutResult;
+    public sealed record Written(long Revision, long Version, bool Created) : PutResult
+    {
+        /// <summary>In a table without a leader: the revision of the write that made the row. Otherwise null.</summary>
+        public long? CreatedRevision { get; init; }
+    }
 
     /// <summary>The leader has it on disk and will replicate it (<see cref="Durability.Leader"/>): it may still be lost.</summary>
     public sealed record Accepted : PutResult;

@@ -61,6 +61,9 @@ public static class EntryFormats
     /// <summary>The oldest format whose readers know that the expiry of a row without a leader can be moved.</summary>
     public const byte OfMovedExpiry = 5;
 
+    /// <summary>The oldest format whose readers take the announcement of a repeated write without a leader.</summary>
+    public const byte OfAnnouncedRepeats = 6;
+
     /// <summary>
     /// The oldest format that has <see cref="Operation.Upload"/>, and merged columns in a table of one cluster.
     /// </summary>

@@ -88,32 +88,6 @@ public sealed class ImportTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Row_that_an_added_column_makes_too_long_is_told_the_way_out()
-    {
-        const string First = """{"name":"v","type":"string"}""";
-        const string Both = $$"""{"columns":[{{First}},{"name":"n","type":"number","default":0}]}""";
-        var longest = $$"""{"v":"{{new string('x', (1 << 20) - 8)}}"}""";
-        await _node.SendAsync("PUT", "/v1/tables/t", $$"""{"columns":[{{First}}]}""");
-        Assert.Equal(201, (await _node.SendAsync("PUT", "/v1/tables/t/rows/k", longest)).Status);
-        await _node.SendAsync("PUT", "/v1/tables/t", Both);
-        var listed = Prompt("");
-        await listed.RunAsync("row", "list", "t", "--json");
-        var shortened = listed.Out.Replace(",\"n\":0", "", StringComparison.Ordinal);
-
-        foreach (var import in new[] { Prompt(listed.Out), Prompt(shortened) })
-        {
-            Assert.Equal(ExitCodes.Refused, await import.RunAsync("import", "-", "--table", "t"));
-            Assert.Matches("columns that were added.*Raise --max-value", import.Error);
-        }
-
-        await _node.SendAsync("PUT", "/v1/tables/u", $$"""{"columns":[{{First}}]}""");
-        Assert.Equal(ExitCodes.Ok, await Prompt(shortened).RunAsync("import", "-", "--table", "u"));
-        await _node.SendAsync("PUT", "/v1/tables/u", Both);
-        Assert.Equal(
-            (await _node.GetAsync("/v1/tables/t/rows/k")).Text, (await _node.GetAsync("/v1/tables/u/rows/k")).Text);
-    }
-
-    [Fact]
     public async Task Rows_that_are_there_may_be_left_alone()
     {
         await Prompt("").RunAsync("put", "/b", "mine");

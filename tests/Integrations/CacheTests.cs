@@ -127,6 +127,51 @@ public sealed class CacheTests : NodeTests
     }
 
     [Fact]
+    public async Task Parts_go_with_the_short_value_of_an_instance_that_has_not_read_them()
+    {
+        var cache = Cache;
+        await cache.SetAsync("k", [1], _forEver, Cancellation);
+        await Cache.RemoveAsync("k", Cancellation);
+        await Cache.SetAsync("k", new byte[1 << 20], _forEver, Cancellation);
+
+        await cache.SetAsync("k", [2], _forEver, Cancellation);
+
+        Assert.Empty(await PartsAsync());
+    }
+
+    [Theory, InlineData(false, 2), InlineData(true, 3)]
+    public async Task Set_whose_response_is_lost_is_decided(bool isOvertaken, byte expected)
+    {
+        await Cache.SetAsync("k", [1], _forEver, Cancellation);
+        FinishUpgrade();
+        var puts = 0;
+        using var plain = new HttpClient(new SocketsHttpHandler { UseProxy = false });
+        using var handler = new Interceptor(async request =>
+        {
+            if (request.Method != HttpMethod.Put || puts++ > 0)
+            {
+                return;
+            }
+
+            if (isOvertaken)
+            {
+                using var first = new HttpRequestMessage(HttpMethod.Put, request.RequestUri);
+                first.Content = new StringContent("""{"value":"Ag=="}""", null, "application/json");
+                first.Headers.Add("Idempotency-Key", request.Headers.GetValues("Idempotency-Key"));
+                using var applied = await plain.SendAsync(first, Cancellation);
+                await Cache.SetAsync("k", [3], _forEver, Cancellation);
+            }
+
+            throw new IOException("the connection broke");
+        });
+        using var client = new RaftClusterClient(ClientOptions with { Handler = handler });
+
+        await new RaftClusterCache(client).SetAsync("k", [2], _forEver, Cancellation);
+
+        Assert.Equal([expected], (await Cache.GetAsync("k", Cancellation))!);
+    }
+
+    [Fact]
     public async Task Concurrent_writers_of_a_long_value_leave_the_parts_of_one()
     {
         await Cache.SetAsync("k", [1], _forEver, Cancellation);

@@ -31,6 +31,9 @@ public abstract class NodeTests : IAsyncLifetime
         await _node.DisposeAsync();
     }
 
+    /// <summary>Has the cluster be at the newest state version, as a new one is.</summary>
+    protected void FinishUpgrade() => _node.Consensus.StateVersion = RaftCluster.StateMachine.EntryCodec.Format;
+
     protected Task<PutResult> PutAsync(string key, string value, string? type = null) =>
         Client.PutAsync(key, System.Text.Encoding.UTF8.GetBytes(value), new() { ContentType = type }, Cancellation);
 }

@@ -186,6 +186,14 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has an incomplete copy of a table without a leader'
           runbook: docs/runbooks/RaftClusterCopyIncomplete.md
+      - alert: RaftClusterRowsSetAside
+        expr: 'raftcluster_leaderless_lost_files > 0'
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} has set aside rows of a table without a leader'
+          runbook: docs/runbooks/RaftClusterRowsSetAside.md
       - alert: RaftClusterCopyBehind
         expr: 'raftcluster_leaderless_waiting_rows > 0'
         for: 15m

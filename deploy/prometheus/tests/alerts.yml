@@ -692,6 +692,31 @@ tests:
       - eval_time: 30m
         alertname: RaftClusterCopyIncomplete
         exp_alerts: []
+  - name: RaftClusterRowsSetAside fires
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_leaderless_lost_files{job="raftcluster",instance="n1:8001"}'
+        values: '1x60'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterRowsSetAside
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: 'raftcluster'
+              instance: 'n1:8001'
+            exp_annotations:
+              summary: 'n1:8001 has set aside rows of a table without a leader'
+              runbook: docs/runbooks/RaftClusterRowsSetAside.md
+  - name: RaftClusterRowsSetAside stays quiet
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_leaderless_lost_files{job="raftcluster",instance="n1:8001"}'
+        values: '1x10 0x25'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterRowsSetAside
+        exp_alerts: []
   - name: RaftClusterCopyBehind fires
     interval: 1m
     input_series:

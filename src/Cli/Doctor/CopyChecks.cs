@@ -21,6 +21,15 @@ internal static class CopyChecks
         yield return copies.Incomplete == 0
             ? new Finding(Severity.Good, Check, patient.Name, "it has lost no rows of the tables without a leader")
             : Incomplete(patient, copies.Incomplete);
+        if (copies.LostFiles is [_, ..] files)
+        {
+            yield return new Finding(
+                Severity.Warning, Check, patient.Name,
+                $"it has set aside rows that no table shows, in its data folder: {string.Join(", ", files)}",
+                "Its log says why. Write the rows that you need with 'raftctl import FILE --table TABLE', and remove "
+                + "the files.");
+        }
+
         foreach (var finding in (copies.Placed ?? []).SelectMany(table => Of(patient, table)))
         {
             yield return finding;

@@ -52,6 +52,9 @@ internal sealed record Call(HttpMethod Method, string Target)
     /// </summary>
     internal long? FirstTriedAt { get; init; }
 
+    /// <summary>Whether another call, under another key, may have tried the same write.</summary>
+    internal bool RepeatsOtherCall { get; init; }
+
     /// <summary>Whether doing it twice is as good as once even without a key, as keeping a lease alive is.</summary>
     internal bool IsRepeatable { get; init; }
 

@@ -75,6 +75,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionKeeper session
             Patience = write.Patience,
             IdempotencyKey = write.Idempotency.KeyOf(options.Idempotent),
             IsRepeat = write.RepeatsAfter is null ? MarkOfFirst(method, target, write) : true,
+            RepeatsOtherCall = write.RepeatsAfter is not null,
             FirstTriedAt = options.Time.GetTimestamp()
                 - (long)(Math.Clamp(write.RepeatsAfter?.TotalSeconds ?? 0, 0, int.MaxValue)
                     * options.Time.TimestampFrequency),
@@ -87,7 +88,8 @@ internal sealed class Requests(RaftClusterOptions options, SessionKeeper session
         { IsRepeat: null } => null,
         { IsRepeat: false } => "false",
         { FirstTriedAt: { } first } =>
-            FormattableString.Invariant($"true; age={(long)Math.Ceiling(time.GetElapsedTime(first).TotalMilliseconds)}"),
+            FormattableString.Invariant($"true; age={(long)Math.Ceiling(time.GetElapsedTime(first).TotalMilliseconds)}")
+            + (call.RepeatsOtherCall ? "" : "; same-key"),
         _ => "true",
     };
 

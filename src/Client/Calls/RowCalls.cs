@@ -50,6 +50,11 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
             + (options.TimeToLive is { } time ? TtlQuery(time)
                 : options.Lease is { } lease ? $"?lease={Text(lease)}"
                 : "");
+        if (options.IsImport)
+        {
+            target += target.Contains('?', StringComparison.Ordinal) ? "&import=true" : "?import=true";
+        }
+
         var call = requests.Write($"{name}.put", HttpMethod.Put, target, value, options);
         if (MayShare(options) && value.Length <= Gatherer.LongestValue)
         {
@@ -204,6 +209,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
     private bool MayShare(WriteOptions options) => dispatcher.Options.GatherWrites && name == "kv" && options is
     {
         Durability: Durability.Quorum, TimeToLive: null, Lease: null, Fences.IsDefaultOrEmpty: true, W: null, Sloppy: null, Resolve: null,
+        IsImport: false,
     } && options.When == Precondition.None && !options.Idempotency.IsGiven;
 
     private void ThrowIfRefused(Attempt.Answered answer, string? key, WriteOptions options)
@@ -237,6 +243,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
                     Context = answer.Headers.Context,
                     Conflicts = answer.Headers.Conflicts,
                     Sums = body.Sums,
+                    CreatedRevision = body.Created,
                 };
         }
     }

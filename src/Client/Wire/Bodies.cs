@@ -5,7 +5,7 @@ using System.Text.Json.Serialization;
 
 namespace RaftCluster.Client;
 
-internal sealed record PutBody(long Revision, long Version, JsonElement[]? Sums = null);
+internal sealed record PutBody(long Revision, long Version, JsonElement[]? Sums = null, long? Created = null);
 
 /// <summary><c>deleted</c> is <c>true</c> for one row and a count for a prefix.</summary>
 internal sealed record DeleteBody(long Revision, JsonElement Deleted)

@@ -16,8 +16,57 @@ internal sealed class CacheTable(RaftClusterClient client, string name, TimeSpan
     internal async Task<Row?> GetAsync(string key, CancellationToken cancellationToken) =>
         (await OrNothingAsync(_rows.GetAsync(key, _read, cancellationToken)))?.Row;
 
-    /// <returns>The time of the write, in microseconds since 1970.</returns>
-    internal async Task<long> PutAsync(string key, CacheRow row, TimeSpan life, CancellationToken cancellationToken)
+    /// <returns>Null if another write during this call has replaced it.</returns>
+    internal async Task<PutResult.Written?> PutAsync(
+        string key, CacheRow row, TimeSpan life, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await WriteAsync(key, row, life, cancellationToken);
+        }
+        catch (OutcomeUnknownException repeated) when (IsOvertaken(repeated))
+        {
+            return null;
+        }
+    }
+
+    /// <returns>The time of the write whose expiry was moved; null when there is no row, or a newer one.</returns>
+    internal async Task<long?> TouchAsync(string key, TimeSpan life, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var result = await OrNothingAsync(_rows.TouchAsync(key, life, _write, cancellationToken));
+            return (result as PutResult.Written)?.Revision;
+        }
+        catch (OutcomeUnknownException repeated) when (IsOvertaken(repeated))
+        {
+            return null;
+        }
+    }
+
+    /// <returns>False if another write during this call has made the row anew.</returns>
+    internal async Task<bool> DeleteAsync(string key, CancellationToken cancellationToken)
+    {
+        try
+        {
+            _ = await OrNothingAsync(_rows.DeleteAsync(key, _write, cancellationToken));
+            return true;
+        }
+        catch (OutcomeUnknownException repeated) when (IsOvertaken(repeated))
+        {
+            return false;
+        }
+    }
+
+    internal IAsyncEnumerable<Row> ListKeysAsync(string prefix, CancellationToken cancellationToken) =>
+        _rows.ListAsync(new RangeQuery { Prefix = prefix, KeysOnly = true }, _read, cancellationToken);
+
+    /// <summary>The row is the same then, whether the first attempt was applied or not.</summary>
+    private static bool IsOvertaken(OutcomeUnknownException repeated) =>
+        repeated.Problem is { Code: "copies-timeout", Field: "Idempotency-Repeat" };
+
+    private async Task<PutResult.Written> WriteAsync(
+        string key, CacheRow row, TimeSpan life, CancellationToken cancellationToken)
     {
         // Without a time, the table's default counts: an operator can so bound what would stay for ever.
         var options = _write with { TimeToLive = life == Timeout.InfiniteTimeSpan ? null : life };
@@ -30,21 +79,10 @@ internal sealed class CacheTable(RaftClusterClient client, string name, TimeSpan
         }
 
         return result is PutResult.Written { Copies: not null } written
-            ? written.Revision
+            ? written
             : throw new InvalidOperationException(
                 $"{nameof(RaftClusterCacheOptions)}.Table is '{name}', which has a leader: name a table without one.");
     }
-
-    /// <returns>The time of the write whose expiry was moved; null when there is no row.</returns>
-    internal async Task<long?> TouchAsync(string key, TimeSpan life, CancellationToken cancellationToken) =>
-        (await OrNothingAsync(_rows.TouchAsync(key, life, _write, cancellationToken)) as PutResult.Written)?.Revision;
-
-    /// <returns>Whether there was a row.</returns>
-    internal async Task<bool> DeleteAsync(string key, CancellationToken cancellationToken) =>
-        await OrNothingAsync(_rows.DeleteAsync(key, _write, cancellationToken)) is DeleteResult.Deleted;
-
-    internal IAsyncEnumerable<Row> ListKeysAsync(string prefix, CancellationToken cancellationToken) =>
-        _rows.ListAsync(new RangeQuery { Prefix = prefix, KeysOnly = true }, _read, cancellationToken);
 
     private async Task CreateAsync(CancellationToken cancellationToken)
     {

@@ -129,7 +129,37 @@ internal sealed class LongValues(CacheTable table)
             // The caller's write is done. What is left here expires, or goes with the key's next long value.
         }
 
-        string? IdOf(Row part) => part.Key[key.Parts.Length..].Split('/')[0];
+        string? IdOf(Row part) => LongValues.IdOf(key, part);
+    }
+
+    /// <summary>Removes the parts of a value that a short one has replaced unseen.</summary>
+    /// <remarks>A concurrent writer of a long value may lose its parts here, and its entry then reads as missing.</remarks>
+    /// <param name="key">The entry's key.</param>
+    /// <param name="written">The time of the short value's write.</param>
+    /// <param name="cancellationToken">Gives up.</param>
+    internal async Task RemoveReplacedAsync(CacheKey key, long written, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var parts = await table.ListKeysAsync(key.Parts, cancellationToken).ToListAsync(cancellationToken);
+            if (parts.Count == 0)
+            {
+                return;
+            }
+
+            var row = await table.GetAsync(key.Row, cancellationToken);
+            var current = row?.Revision > written ? CacheRow.Read(row)?.Id : null;
+            var older = parts.GroupBy(part => IdOf(key, part))
+                .Where(value => value.Key != current && value.All(part => part.Revision < written));
+            foreach (var part in older.SelectMany(value => value))
+            {
+                _ = await table.DeleteAsync(part.Key, cancellationToken);
+            }
+        }
+        catch (RaftClusterException)
+        {
+            // The caller's write is done. What is left here expires, or goes with the key's next removal or long value.
+        }
     }
 
     internal Task RemoveAllAsync(CacheKey key, CancellationToken cancellationToken)
@@ -160,6 +190,8 @@ internal sealed class LongValues(CacheTable table)
             _seen.Clear();
         }
     }
+
+    private static string IdOf(CacheKey key, Row part) => part.Key[key.Parts.Length..].Split('/')[0];
 
     private static IEnumerable<string> Keys(CacheKey key, CacheRow entry) =>
         Enumerable.Range(0, entry.Parts).Select(part => $"{key.Parts}{entry.Id}/{part}");

@@ -17,6 +17,7 @@ public sealed class RaftClusterCache : IBufferDistributedCache
 
     private readonly CacheTable _table;
     private readonly LongValues _longValues;
+    private readonly ShortEntries _short = new();
     private readonly string? _instance;
     private readonly TimeProvider _time;
 
@@ -117,7 +118,17 @@ public sealed class RaftClusterCache : IBufferDistributedCache
         var written = await _table.PutAsync(place.Row, entry, expiry.TimeToLive(Now), token).ConfigureAwait(false);
         if (mayHaveParts)
         {
-            await _longValues.RemoveUnusedAsync(place, entry, replaced, written, token).ConfigureAwait(false);
+            await _longValues.RemoveUnusedAsync(place, entry, replaced, written?.Revision ?? 0, token)
+                .ConfigureAwait(false);
+        }
+        else if (written is not null && !_short.Explain(place, written))
+        {
+            await _longValues.RemoveReplacedAsync(place, written.Revision, token).ConfigureAwait(false);
+        }
+
+        if (!isLong && written is not null)
+        {
+            _short.Add(place, written.Revision, written.Version);
         }
     }
 
@@ -141,9 +152,11 @@ public sealed class RaftClusterCache : IBufferDistributedCache
     public async Task RemoveAsync(string key, CancellationToken token = default)
     {
         var place = KeyOf(key);
-        _ = await _table.DeleteAsync(place.Row, token).ConfigureAwait(false);
-        // Parts may outlive their entry. A write that loses its parts here is concurrent, and counts as earlier.
-        await _longValues.RemoveAllAsync(place, token).ConfigureAwait(false);
+        if (await _table.DeleteAsync(place.Row, token).ConfigureAwait(false))
+        {
+            // Parts may outlive their entry. A write that loses its parts here is concurrent, and counts as earlier.
+            await _longValues.RemoveAllAsync(place, token).ConfigureAwait(false);
+        }
     }
 
     private CacheKey KeyOf(string key)
@@ -155,7 +168,13 @@ public sealed class RaftClusterCache : IBufferDistributedCache
     private async Task<(Row Row, CacheRow Entry)?> FindAsync(CacheKey key, CancellationToken token)
     {
         var row = await _table.GetAsync(key.Row, token).ConfigureAwait(false);
-        return CacheRow.Read(row) is { } entry && !(entry.Until <= Now) ? (row!, entry) : null;
+        var entry = CacheRow.Read(row);
+        if (entry is { Parts: 0 })
+        {
+            _short.Add(key, row!.Revision, row.Version);
+        }
+
+        return entry is not null && !(entry.Until <= Now) ? (row!, entry) : null;
     }
 
     private async Task TrySlideAsync(CacheKey key, Row row, CacheRow entry, CancellationToken token)

@@ -150,6 +150,7 @@ internal sealed partial class NodeHost(
                     QueueMemory = connections.Budgets.ReplicaQueues,
                     Epoch = folder.Identity.Epoch,
                     Log = new PlacementLog(consensus),
+                    CatchUp = new PlacementLog(consensus).CatchUpAsync,
                 },
                 consensus.CopyHolders, store, consensus.Clock, logging.CreateLogger("RaftCluster.Node.Leaderless"));
             await using var peers = await PeerListener.StartAsync(

@@ -67,6 +67,7 @@ internal sealed partial class AntiEntropy(CopyParts parts, ILogger logger)
     {
         var (begun, step) = (parts.Time.GetTimestamp(), parts.HoldersOf(partition).Step);
         var disk = parts.Own.Open().Origin;
+        var time = parts.Clock.Now;
         var comparison = new CopyComparison(parts, node, isPaced ? parts.ComparePace : null)
         {
             Step = CopyKey.IsPlaced(partition) ? step : null,
@@ -75,6 +76,7 @@ internal sealed partial class AntiEntropy(CopyParts parts, ILogger logger)
         if (result.IsWhole)
         {
             _passes[(node, partition)] = new Pass(begun, parts.Time.GetTimestamp(), step, disk, result);
+            parts.Isolated.Confirm(CopyKey.TableOf(partition), time);
             if (result.Fetched + result.Sent > 0)
             {
                 Log.Repaired(logger, node, result.Rows, result.Fetched, result.Sent);
@@ -100,6 +102,15 @@ internal sealed partial class AntiEntropy(CopyParts parts, ILogger logger)
         }
     }
 
+    /// <summary>Has the comparisons of a table count no more, since this copy has lost its rows.</summary>
+    public void Forget(long table)
+    {
+        foreach (var pair in _passes.Keys.Where(pair => CopyKey.TableOf(pair.Partition) == table))
+        {
+            _passes.TryRemove(pair, out _);
+        }
+    }
+
     /// <summary>Drops what it knows of tables and members that are gone.</summary>
     public void Prune()
     {
@@ -114,6 +125,11 @@ internal sealed partial class AntiEntropy(CopyParts parts, ILogger logger)
 
     private Completeness Earned(long table, Completeness completeness)
     {
+        if (parts.GivenUp.Blocks(table))
+        {
+            return completeness;
+        }
+
         var all = parts.Gossip.Holders;
         var complete = Count(all, table, pass => pass.Result.Completeness == Completeness.Complete);
         return completeness switch

@@ -57,7 +57,8 @@ internal sealed class CopyComparison(CopyParts parts, string node, SharedRate? p
 
         for (var left = PlaceRange.Of(partition); !left.IsEmpty;)
         {
-            if (Step is { } step && parts.HoldersOf(partition).Step != step)
+            if ((Step is { } step && parts.HoldersOf(partition).Step != step)
+                || parts.GivenUp.Blocks(CopyKey.TableOf(partition)))
             {
                 return _sum;
             }

@@ -18,6 +18,12 @@ internal sealed record CopyFacts(CopyHolders Holders, long Generation = 0, long 
     /// </summary>
     public long LossUntil { get; init; }
 
+    /// <summary>
+    /// The disks that were given up. Once <see cref="MayRowsReturn"/> ends, each has set its rows aside, or is beyond
+    /// the horizon of deletes.
+    /// </summary>
+    public ImmutableArray<AcceptedLoss> Losses { get; init; } = [];
+
     /// <summary>Whether such a disk may still bring its rows.</summary>
     public bool MayRowsReturn => LeastGeneration < LossUntil;
 
@@ -32,6 +38,11 @@ internal sealed record CopyFacts(CopyHolders Holders, long Generation = 0, long 
         {
             LossUntil = Math.Max(LossUntil, other.LossUntil),
         };
+        if (both.MayRowsReturn)
+        {
+            both = both with { Losses = AcceptedLoss.Join(Losses, other.Losses) };
+        }
+
         return both == this ? this : both;
     }
 
@@ -55,6 +66,7 @@ internal sealed record CopyFacts(CopyHolders Holders, long Generation = 0, long 
         }
 
         writer.Write(LossUntil);
+        AcceptedLoss.Write(writer, Losses);
         return bytes.ToArray();
     }
 
@@ -69,6 +81,7 @@ internal sealed record CopyFacts(CopyHolders Holders, long Generation = 0, long 
         return new CopyFacts(holders, generation, least, floor)
         {
             LossUntil = reader.Remaining == 0 ? 0 : reader.Int64(),
+            Losses = reader.Remaining == 0 ? [] : AcceptedLoss.Read(ref reader),
         };
     }
 

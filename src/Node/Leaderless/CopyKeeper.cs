@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Leaderless;
 /// </summary>
 internal sealed class CopyKeeper(
     CopyParts parts, AntiEntropy entropy, Transition transition, Delivery delivery, TombstoneSweep sweep, CopyRoom room,
-    Mover mover, Strays strays, FolderMerge merge)
+    Mover mover, Strays strays, FolderMerge merge, LostTables lost)
     : IAsyncDisposable
 {
     private static readonly TimeSpan _look = TimeSpan.FromMilliseconds(500);
@@ -55,6 +55,16 @@ internal sealed class CopyKeeper(
 
             await FollowTablesAsync().ConfigureAwait(false);
             TellWitnesses();
+            if (lost.IsDue)
+            {
+                Run("lost tables", lost.RunAsync);
+            }
+
+            if (parts.GivenUp.Pending.Any())
+            {
+                Run("given-up rows", token => parts.GivenUp.SettleAsync(entropy.Forget, token));
+            }
+
             var all = parts.Gossip.Holders;
             entropy.Prune();
             foreach (var node in parts.Gossip.Members.Where(node => node != parts.Options.Node))
@@ -109,6 +119,8 @@ internal sealed class CopyKeeper(
 
         foreach (var gone in copy.Tables.States.Keys.Where(parts.Tables.IsGone))
         {
+            await copy.DrainAsync().ConfigureAwait(false);
+            parts.Isolated.SaveDropped(gone);
             await copy.ChangeAsync(kept => kept.Without(gone)).ConfigureAwait(false);
         }
 
@@ -117,6 +129,11 @@ internal sealed class CopyKeeper(
         delivery.Prune();
         await parts.Gossip.KeepAsync().ConfigureAwait(false);
         await parts.Guard.KeepAsync().ConfigureAwait(false);
+        await parts.Isolated.KeepAsync().ConfigureAwait(false);
+        if (parts.Own.Attempts.TakeUnsaved() is { } repeats)
+        {
+            await copy.NoteAsync(FolderNotes.Repeats, repeats).ConfigureAwait(false);
+        }
     }
 
     private void TellWitnesses()

@@ -14,9 +14,10 @@ namespace RaftCluster.Node.Leaderless;
 /// <param name="Peers">The ways to the other copies.</param>
 /// <param name="Layouts">Where the partitions of placed tables are.</param>
 /// <param name="Time">The clock.</param>
+/// <param name="Logger">Where operators are warned.</param>
 internal sealed record CopyParts(
     LeaderlessOptions Options, TableRouter Tables, OwnCopy Own, Gossip Gossip, FolderGuard Guard, CopyPeers Peers,
-    Layouts Layouts, TimeProvider Time)
+    Layouts Layouts, TimeProvider Time, ILogger Logger)
 {
     /// <summary>The counts.</summary>
     public CopyMeasures Measures { get; } = new();
@@ -35,6 +36,12 @@ internal sealed record CopyParts(
 
     /// <summary>The members that remember how far this replica has written.</summary>
     public Witnesses Witnesses { get; } = new(Options.Node, Own, Gossip, Peers, Time);
+
+    /// <summary>The rows that a table has gone on without.</summary>
+    public GivenUpRows GivenUp { get; } = new(Options, Tables, Own, Gossip, Layouts);
+
+    /// <summary>The acknowledged writes that no majority took.</summary>
+    public IsolatedWrites Isolated { get; } = new(Own, Logger);
 
     /// <summary>Opens this node's replica of a table for a client's request.</summary>
     public async ValueTask<LocalCopy> OpenAsync(Table table, CancellationToken cancellation)
@@ -55,6 +62,11 @@ internal sealed record CopyParts(
             return new RowOutcome.FormerHistory();
         }
 
+        if (GivenUp.Blocks(table.Created))
+        {
+            return new RowOutcome.GivenUp();
+        }
+
         if (table.Definition.Leaderless is not { Partitions: > 0, N: { } n })
         {
             return options.Check(Gossip.Voters.Copies);
@@ -66,6 +78,17 @@ internal sealed record CopyParts(
     /// <summary>Prepares the merge of a record into this node's copy.</summary>
     public Intake Admit(in CopyRequest write) => new(write, this);
 
-    /// <summary>Refuses a request for a dropped table. Asked after the other copies have answered, since they may be the first to know.</summary>
-    public RowOutcome? RefuseDropped(Table table) => Tables.IsDropped(table.Created) ? new RowOutcome.TableDropped() : null;
+    /// <summary>
+    /// Refuses a request for a table that is dropped, or has given this disk up. Asked after the other copies have
+    /// answered, since they may be the first to know.
+    /// </summary>
+    public RowOutcome? RefuseDropped(Table table)
+    {
+        if (Tables.IsDropped(table.Created))
+        {
+            return new RowOutcome.TableDropped();
+        }
+
+        return GivenUp.Blocks(table.Created) ? new RowOutcome.GivenUp() : null;
+    }
 }

@@ -60,6 +60,9 @@ internal enum CopyQuestion : byte
 
     /// <summary>Its disk, zone and weight.</summary>
     Disk = 18,
+
+    /// <summary>To reject the earlier attempts of a write, and what it knows of them.</summary>
+    Repeat = 19,
 }
 
 /// <summary>A request from one copy to another.</summary>
@@ -127,6 +130,9 @@ internal enum CopyRefusal : byte
 
     /// <summary>Its answer has enough in it already: it is to be asked again.</summary>
     TooMuch = 5,
+
+    /// <summary>The read is of an attempt of a write that its client has repeated since.</summary>
+    Superseded = 6,
 }
 
 /// <summary>A copy's answer.</summary>

@@ -22,7 +22,10 @@ internal sealed class CopyServer(
     {
         var (facts, requests) = CopyFrames.ReadAsk(body);
         var sender = await parts.Guard.HearAsync(facts).ConfigureAwait(false);
-        var answers = await AnswerAsync(requests).ConfigureAwait(false);
+        var givenUp = sender is null || parts.Gossip.Facts.Losses.IsEmpty
+            ? []
+            : parts.GivenUp.UnknownTo(sender.Node, parts.Guard.FactsOf(facts));
+        var answers = await AnswerAsync(requests, givenUp).ConfigureAwait(false);
         // The facts of afterwards: a comparison under newer members may have passed these rows before they were written.
         var frame = CopyFrames.Answer(parts.Guard.EncodeFor(sender?.Node), answers);
         parts.Guard.Remember(sender);
@@ -46,13 +49,18 @@ internal sealed class CopyServer(
             return null;
         }
 
-        var answers = await AnswerAsync([.. requests]).ConfigureAwait(false);
+        var answers = await AnswerAsync([.. requests], givenUp: []).ConfigureAwait(false);
         return Array.TrueForAll(answers, answer => answer.IsDone)
             ? Array.ConvertAll(answers, answer => answer with { Disk = parts.Own.Open().Origin })
             : null;
     }
 
-    private async ValueTask<CopyAnswer[]> AnswerAsync(CopyRequest[] requests)
+    /// <summary>A sweep must not pass a disk that has yet to set rows aside, or the loss would be forgotten.</summary>
+    private bool IsBlocked(CopyQuestion question, long table) =>
+        question == CopyQuestion.Ping ? parts.GivenUp.BlocksAny : parts.GivenUp.Blocks(table);
+
+    /// <summary>Answers requests. The sender's disk is given up in the tables <paramref name="givenUp"/>.</summary>
+    private async ValueTask<CopyAnswer[]> AnswerAsync(CopyRequest[] requests, long[] givenUp)
     {
         await parts.Gossip.KeepAsync().ConfigureAwait(false);
         var (answers, writes, intakes, told) = (new CopyAnswer[requests.Length], new List<CopyWrite>(), new List<(int, Intake)>(), 0L);
@@ -71,6 +79,12 @@ internal sealed class CopyServer(
             {
                 await parts.Own.KeepDropAsync(table).ConfigureAwait(false);
                 answers[at] = CopyAnswer.Refuse(CopyRefusal.TableGone);
+                continue;
+            }
+
+            if (IsBlocked(request.Question, table) || givenUp.Contains(table))
+            {
+                answers[at] = CopyAnswer.Refuse(CopyRefusal.NotYet);
                 continue;
             }
 
@@ -136,8 +150,16 @@ internal sealed class CopyServer(
         }
     }
 
-    private static CopyAnswer Read(LocalCopy copy, in CopyRequest request) =>
-        copy.Find(request.Place) is var record && CopyRecord.HashOf(record.Span) == request.Known ? CopyAnswer.Same : CopyAnswer.Tell(record);
+    private CopyAnswer Read(LocalCopy copy, in CopyRequest request)
+    {
+        var record = copy.Find(request.Place);
+        if (WriteAttempt.Read(request.Record.Span) is { } attempt && !parts.Own.Attempts.TryRead(attempt, record.Span))
+        {
+            return CopyAnswer.Refuse(CopyRefusal.Superseded);
+        }
+
+        return CopyRecord.HashOf(record.Span) == request.Known ? CopyAnswer.Same : CopyAnswer.Tell(record);
+    }
 
     private CopyWrite Forget(byte[] place, ulong hash) => new(place, kept =>
     {
@@ -180,6 +202,8 @@ internal sealed class CopyServer(
                 return Strays.Answer(copy, partition);
             case CopyQuestion.List:
                 return PartitionList.Answer(copy, request);
+            case CopyQuestion.Repeat:
+                return CopyAnswer.Tell(parts.Own.Attempts.Announce(request.Record.Span));
             case CopyQuestion.AcceptLoss:
                 await copy.ChangeAsync(tables => tables.Has(table) ? tables.With(table, Completeness.Complete) : tables).ConfigureAwait(false);
                 return CopyAnswer.Kept;

@@ -80,6 +80,7 @@ internal sealed class CopySurvey(
     {
         parts.Gossip.ExpectReturningRows();
         var results = await CompareAsync(table, stop).ConfigureAwait(false);
+        await GiveUpSilentAsync(table, results, stop).ConfigureAwait(false);
         CopyRequest[] accept = [CopyRequest.About(CopyQuestion.AcceptLoss, table.Created)];
         foreach (var (at, (node, result)) in results.Index())
         {
@@ -127,6 +128,29 @@ internal sealed class CopySurvey(
         }
 
         return found;
+    }
+
+    /// <summary>Gives up the disks that do not answer, unless the others have all that a majority acknowledged.</summary>
+    private async Task GiveUpSilentAsync(Table table, (string Node, Compared Result)[] results, CancellationToken stop)
+    {
+        var all = parts.Gossip.Holders;
+        var complete = results.Count(one => one.Result is { IsWhole: true, Completeness: not Completeness.Incomplete })
+            + (all.Own >= 0 && !parts.Own.IsIncomplete(table.Created) ? 1 : 0);
+        if (complete > all.Nodes.Length - all.Majority)
+        {
+            return;
+        }
+
+        CopyRequest[] question = [CopyRequest.About(CopyQuestion.Read, table.Created)];
+        foreach (var (node, _) in results.Where(one => !one.Result.IsWhole))
+        {
+            if (await server.AskAsync(node, question, stop, PeerChannel.CopyReads).ConfigureAwait(false) is null)
+            {
+                parts.Gossip.ExpectReturningRows(AcceptedLoss.Of(table.Created, node));
+            }
+        }
+
+        LossWarnings.Accepted(parts.Logger, table.Name);
     }
 
     private ImmutableArray<string> NodesOf(Table table) =>

@@ -32,6 +32,6 @@ internal static class ExpiryMove
         CopyValue Move(Stamp stamp, CopyValue content) =>
             content.Until(
                 ttlMs == 0 ? null : now + (1000 * ttlMs), stamp.Time) with
-            { Moved = clock.Next(content.Moved) };
+            { Moved = clock.Next(Math.Max(content.Moved, stamp.Time)) };
     }
 }

@@ -66,6 +66,9 @@ internal sealed partial class FolderGuard(
         return sender;
     }
 
+    /// <summary>The facts in what <see cref="EncodeFor"/> wrote on another node.</summary>
+    public CopyFacts FactsOf(ReadOnlyMemory<byte> encoded) => Read(encoded.Span).Facts;
+
     /// <summary>Remembers a sender's mark. The sender must be told the former one first.</summary>
     public void Remember(FrameSender? sender)
     {
@@ -102,6 +105,11 @@ internal sealed partial class FolderGuard(
             await own.DropAfterAsync(fork, former.IsExact).ConfigureAwait(false);
             await copy.ForgetDropsAsync().ConfigureAwait(false);
             layouts.Reset();
+        }
+
+        if (fork == long.MaxValue && !former.IsExact && options.Epoch > 1 && copy.Tables.States.Count > 0)
+        {
+            LogOlderRecovery(logger);
         }
 
         gossip.Adopt(keepsFacts: copy.Tables.States.Count > 0);
@@ -179,4 +187,9 @@ internal sealed partial class FolderGuard(
         "this node's folder of the tables without a leader was set back: it lacks writes of which {Node} knows. It "
         + "keeps its rows, and counts for no read until the others have filled it")]
     private static partial void LogSetBack(ILogger logger, string node);
+
+    [LoggerMessage(1926, LogLevel.Warning,
+        "a version before 0.4.0 has run this node's tables without a leader after a recovery or a restore. A table "
+        + "that was made since then may show the rows of one that the recovery lost: check such tables")]
+    private static partial void LogOlderRecovery(ILogger logger);
 }

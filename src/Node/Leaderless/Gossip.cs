@@ -111,7 +111,8 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ta
 
     /// <summary>Notes that the cluster goes on without disks that may return.</summary>
     /// <remarks>A sweep may have told those disks the next generation already.</remarks>
-    public void ExpectReturningRows() => Raise(Facts with { LossUntil = Facts.Generation + 2 });
+    public void ExpectReturningRows(params IEnumerable<AcceptedLoss> losses) =>
+        Raise(Facts with { LossUntil = Facts.Generation + 2, Losses = [.. losses] });
 
     /// <summary>Takes those of some facts that are greater.</summary>
     public void Raise(CopyFacts facts)
@@ -119,6 +120,11 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ta
         lock (_gate)
         {
             var both = (_known?.Facts ?? Stored(facts.Holders)).With(facts);
+            if (_known is not null && both.Holders.Configuration != _known.Facts.Holders.Configuration)
+            {
+                own.Attempts.MoveHorizon();
+            }
+
             if (!ReferenceEquals(both, _known?.Facts))
             {
                 _known = new Known(both, both.Encode());

@@ -128,6 +128,7 @@ internal sealed class HandOff(CopyParts parts, Action<string> overflowed) : IAsy
         for (var bytes = 0; count < places.Count && bytes < BytesAtOnce; count++)
         {
             if (parts.HoldersOf(CopyKey.PartitionOf(places[count])).Nodes.Contains(node)
+                && !parts.GivenUp.Blocks(CopyKey.TableOf(places[count]))
                 && copy.Find(places[count]) is { IsEmpty: false } record)
             {
                 writes.Add(CopyRequest.Write(places[count], record, generation));

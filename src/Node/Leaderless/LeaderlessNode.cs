@@ -42,7 +42,7 @@ internal sealed class LeaderlessNode : ICopyDuties, IAsyncDisposable
         var layouts = new Layouts(options.Node, new PlacementRows(store, options.Log), _own);
         var guard = new FolderGuard(options, holders, Tables, _own, gossip, layouts, logger);
         var peers = new CopyPeers(holders, guard, Tables, layouts, time, options.QueueMemory);
-        _parts = new CopyParts(options, Tables, _own, gossip, guard, peers, layouts, time);
+        _parts = new CopyParts(options, Tables, _own, gossip, guard, peers, layouts, time, logger);
         _entropy = new AntiEntropy(_parts, logger);
         _handOff = new HandOff(_parts, _entropy.Demand);
         var transition = new Transition(_parts, _entropy);
@@ -58,7 +58,7 @@ internal sealed class LeaderlessNode : ICopyDuties, IAsyncDisposable
         Room = new CopyRoom(_parts);
         _keeper = new CopyKeeper(
             _parts, _entropy, transition, delivery, Sweep, Room, new Mover(_parts, _server, disks, logger), Strays,
-            new FolderMerge(_parts, quorums, logger));
+            new FolderMerge(_parts, quorums, logger), new LostTables(_parts, store));
         Rows = new LeaderlessRows(_parts, quorums, transition);
         Pages = new RowPages(_parts, _server);
         Survey = new CopySurvey(_parts, _server, _entropy, Rows, placed);
@@ -128,6 +128,9 @@ internal sealed class LeaderlessNode : ICopyDuties, IAsyncDisposable
         (_holders.Holders.Own >= 0 ? Tables.OfVoters.Count(table => _own.IsIncomplete(table.Created)) : 0)
         + Tables.Placed.Count(Placement.IsRefilled);
 
+    /// <summary>The files in its data folder with rows that it has set aside.</summary>
+    public string[] LostFiles => _own.Lost.Files;
+
     /// <summary>How many rows of its own copy have several versions.</summary>
     public int OpenConflicts => _own.Current?.Several.Count ?? 0;
 
@@ -191,6 +194,7 @@ internal sealed class LeaderlessNode : ICopyDuties, IAsyncDisposable
     {
         if (Tables.Leaderless.Count > 0 || _own.IsThere)
         {
+            _own.Attempts.MoveHorizon();
             _own.NoteLosses();
             _keeper.Wake();
         }

@@ -30,6 +30,9 @@ internal sealed record LeaderlessOptions(string Node, string Data)
     /// <summary>Where the leader writes layouts; null where this node never leads.</summary>
     public IPlacementLog? Log { get; init; }
 
+    /// <summary>Waits until this node has applied all that is committed, and returns whether it has.</summary>
+    public Func<CancellationToken, Task<bool>>? CatchUp { get; init; }
+
     /// <summary>How often copies are compared, and how long all must have had a tombstone before it is forgotten.</summary>
     public TimeSpan CompareEvery { get; init; } = TimeSpan.FromHours(1);
 

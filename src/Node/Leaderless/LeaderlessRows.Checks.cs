@@ -1,3 +1,4 @@
+using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine.Copies;
 using RaftCluster.StateMachine.Versions;
 using RaftCluster.StateMachine.Versions.Merging;
@@ -7,16 +8,29 @@ namespace RaftCluster.Node.Leaderless;
 /// <content>Why a write is not made, once the copies have told the row.</content>
 internal sealed partial class LeaderlessRows
 {
-    private RowOutcome? Refuse(in VersionedWrite write, RowVersions row, int live)
+    private RowOutcome? RefuseSuperseded(QuorumRecords gathered, RowOptions options) =>
+        gathered.IsSuperseded || (options.Attempt is { } attempt && parts.Own.Attempts.IsSuperseded(attempt))
+            ? new RowOutcome.Superseded()
+            : null;
+
+    private RowOutcome.NotRepeated RefuseRepeat(TableDefinition table, Repetition repetition, RowVersions row) =>
+        new(table.Conflicts == ConflictRule.Newest && repetition.IsOvertaken(row, parts.Clock.Now));
+
+    private RowOutcome? Refuse(in VersionedWrite write, RowVersions row, QuorumRecords gathered, int live)
     {
         if (!write.Wanted.IsDelete && parts.Options.IsDiskLow())
         {
             return new RowOutcome.DiskLow();
         }
 
-        if (write.Wanted.Abandoned.IsCancellationRequested || MayUndo(write.Wanted, row))
+        if (write.Wanted.Abandoned.IsCancellationRequested)
         {
             return new RowOutcome.NotRepeated();
+        }
+
+        if (MayUndo(write.Wanted, row, gathered.Merged.Span))
+        {
+            return RefuseRepeat(write.Table, write.Wanted.Repetition!, row);
         }
 
         if (write.Replaced is not { } seen)
@@ -47,9 +61,9 @@ internal sealed partial class LeaderlessRows
     /// <summary>
     /// Whether a repeat could undo a write that followed its first attempt. It can't if the row is as it wants it.
     /// </summary>
-    private bool MayUndo(WantedWrite wanted, RowVersions row)
+    private bool MayUndo(WantedWrite wanted, RowVersions row, ReadOnlySpan<byte> record)
     {
-        if (wanted.Repetition?.MayBeOvertaken(row, parts.Clock, parts.Gossip.Facts.Floor) != true)
+        if (wanted.Repetition?.MayBeOvertaken(row, record, parts.Clock, parts.Gossip.Facts.Floor) != true)
         {
             return false;
         }

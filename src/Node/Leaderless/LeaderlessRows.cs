@@ -13,6 +13,7 @@ namespace RaftCluster.Node.Leaderless;
 internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, Transition transition)
 {
     private readonly ulong _start = (ulong)Random.Shared.NextInt64(1, long.MaxValue);
+    private readonly RepeatAnnouncement _repeats = new(parts);
 
     /// <summary>The most versions of a row that writes may make.</summary>
     public const int MostVersions = 32;
@@ -56,6 +57,7 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
     public async ValueTask<RowOutcome> WriteAsync(
         Table table, byte[] key, WantedWrite wanted, RowOptions options, CancellationToken cancellation)
     {
+        var arrivedAt = parts.Time.GetTimestamp();
         var (place, copy) =
             (Partitions.PlaceOf(table, key), await parts.OpenAsync(table, cancellation).ConfigureAwait(false));
         var write = Begin(table.Definition, wanted, place);
@@ -67,6 +69,15 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
         }
 
         options = options.In(table);
+        if (options.Attempt is { AgeMs: > 0 })
+        {
+            var known = await _repeats.RunAsync(place, wanted.Repetition, options, arrivedAt, cancellation)
+                .ConfigureAwait(false);
+            write = write with { Wanted = wanted with { Repetition = known } };
+        }
+
+        // A write that is held up from here on must lose to those that overtake it.
+        write = write with { BeganAt = parts.Clock.Now };
         var stated = table.Definition.Conflicts == ConflictRule.Merge ? wanted.MergedLength : 0;
         using var share = new RecordReservation(
             parts.Memory, table.Definition.Conflicts, copy.LengthOf(place) + stated);
@@ -85,8 +96,9 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
 
         var live = ShownRow.Live(row, parts.Clock.Now).Count;
         if ((parts.RefuseDropped(table)
+            ?? RefuseSuperseded(gathered, options)
             ?? (write.MayBeBlind(gathered.Quorum) ? null : TooFewToWrite(gathered, options))
-            ?? Refuse(write, row, live)) is { } refusal)
+            ?? Refuse(write, row, gathered, live)) is { } refusal)
         {
             return parts.Measures.Count(refusal);
         }
@@ -132,59 +144,6 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
         return parts.Measures.Count(wanted.IsDelete
             ? new RowOutcome.Removed(stamped.Version!.Stamp.Time, copies, isEnough, stamped.Others)
             : new RowOutcome.Written(Show(stamped), copies, isEnough, context) { Sums = stamped.Sums });
-    }
-
-    /// <summary>Gives a row another expiry, and writes no value.</summary>
-    /// <param name="table">Its table.</param>
-    /// <param name="key">Its key.</param>
-    /// <param name="ttlMs">How long it is to be there from now on; 0 for ever.</param>
-    /// <param name="options">The copies that it must reach.</param>
-    /// <param name="repetition">What the client knows of earlier attempts; null when it says nothing.</param>
-    /// <param name="cancellation">Ends the wait.</param>
-    public async ValueTask<RowOutcome> MoveExpiryAsync(
-        Table table, byte[] key, long ttlMs, RowOptions options, Repetition? repetition,
-        CancellationToken cancellation)
-    {
-        var (place, copy) =
-            (Partitions.PlaceOf(table, key), await parts.OpenAsync(table, cancellation).ConfigureAwait(false));
-        if ((parts.Check(table, options)
-            ?? (parts.Options.IsDiskLow() ? new RowOutcome.DiskLow() : null)) is { } wrong)
-        {
-            return parts.Measures.Count(wrong);
-        }
-
-        options = options.In(table);
-        using var share = new RecordReservation(parts.Memory, table.Definition.Conflicts, copy.LengthOf(place));
-        if (await GatherAsync(copy, place, options, isWrite: true, share, cancellation).ConfigureAwait(false)
-            is not { } gathered)
-        {
-            return parts.Measures.Count(new RowOutcome.Busy());
-        }
-
-        var (row, now) = (parts.Measures.Read(gathered.Merged), parts.Clock.Now);
-        if ((parts.RefuseDropped(table) ?? TooFewToWrite(gathered, options)) is { } refusal)
-        {
-            return parts.Measures.Count(refusal);
-        }
-
-        if (row is null || ShownRow.Live(row, now).Count == 0)
-        {
-            var missing = row is null ? (RowOutcome)new RowOutcome.Unreadable() : new RowOutcome.Absent();
-            return parts.Measures.Count(
-                await RepairAsync(copy, place, gathered, cancellation).ConfigureAwait(false) ?? missing);
-        }
-
-        if (repetition?.MayBeOvertaken(row, parts.Clock, parts.Gossip.Facts.Floor) == true)
-        {
-            return parts.Measures.Count(new RowOutcome.NotRepeated());
-        }
-
-        var record = ExpiryMove.Make(table.Definition.Conflicts, row, ttlMs, parts.Clock, now);
-        var (unconfirmed, copies, isEnough) = await SpreadAsync(table, place, record, gathered, options, cancellation)
-            .ConfigureAwait(false);
-        var moved = ShownRow.Live(CopyRecord.Read(record), now)[0];
-        return parts.Measures.Count(
-            unconfirmed ?? new RowOutcome.Written(moved, copies, isEnough, Context: null) { IsMove = true });
     }
 
     private static RowOutcome.TooFewCopies? TooFew(QuorumRecords gathered) =>
@@ -293,7 +252,11 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
         var told = write.Read is null || known.Merged is null ? gathered.Merged : CopyRecord.Encode(known);
         await copy.WriteAsync([new CopyWrite(place, kept =>
         {
-            if (!parts.Gossip.IsPast(gathered.Generation))
+            if (RefuseSuperseded(gathered, options) is { } superseded)
+            {
+                stamped = new Stamped(superseded);
+            }
+            else if (!parts.Gossip.IsPast(gathered.Generation))
             {
                 var row = kept.Span.SequenceEqual(gathered.Merged.Span) ? known
                     : CopyRecord.TryRead(CopyRecord.Merge(kept, told)) ?? RowVersions.None;
@@ -365,15 +328,18 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
 
         var now = parts.Clock.Now;
         var live = ShownRow.Live(row, now);
+        var latest = Tombstones.Latest(row.Seen);
         if (table.Definition.Conflicts == ConflictRule.Merge)
         {
             var context = ReadContext.Of(
                 MergedCopy.At(row.Merged ?? MergedRow.None, now), table.Definition.Forms).Write(place);
-            return live.Count == 0 ? new RowOutcome.Absent(context) : new RowOutcome.Found(live[0], live, context);
+            return live.Count == 0
+                ? new RowOutcome.Absent(context) { Revision = latest }
+                : new RowOutcome.Found(live[0], live, context);
         }
 
         return live.Count == 0
-            ? new RowOutcome.Absent()
+            ? new RowOutcome.Absent { Revision = latest }
             : new RowOutcome.Found(live[0], live, table.Definition.Conflicts.KeepsAll() ? ContextToken.Write(row.Seen, place) : "");
     }
 }

@@ -102,11 +102,13 @@ internal sealed partial class LocalCopy
         entry.Add(CopyChange.Note, _originName, origin);
         entry.Add(CopyChange.Note, _bornName, BitConverter.GetBytes(born));
         entry.Add(CopyChange.Note, _tablesName, tables.Encode());
-        foreach (var table in tables.States.Keys.Where(table => LayoutOf(table) is not null))
+        foreach (var table in tables.States.Keys)
         {
-            for (var number = 0; number < CopyKey.MostPartitions; number++)
+            var partitions = LayoutOf(table) is null
+                ? [table]
+                : Enumerable.Range(0, CopyKey.MostPartitions).Select(number => CopyKey.Partition(table, number));
+            foreach (var name in partitions.Select(CopyKey.NoteOf))
             {
-                var name = CopyKey.NoteOf(CopyKey.Partition(table, number));
                 if (_store.FindNote(name) is { } note)
                 {
                     entry.Add(CopyChange.Note, name, [.. NewId(), .. note.AsSpan(sizeof(ulong))]);

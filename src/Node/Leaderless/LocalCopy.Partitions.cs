@@ -8,6 +8,7 @@ namespace RaftCluster.Node.Leaderless;
 internal sealed partial class LocalCopy
 {
     private readonly ConcurrentDictionary<long, long> _writes = new();
+    private readonly KeyGaps _gaps;
 
     /// <summary>Rises when a row of a placed partition is written or removed.</summary>
     public long WritesIn(long partition) => _writes.GetValueOrDefault(partition);
@@ -18,6 +19,7 @@ internal sealed partial class LocalCopy
         foreach (var (partition, _) in _writes.Where(counted => isGone(CopyKey.TableOf(counted.Key))))
         {
             _writes.TryRemove(partition, out _);
+            _gaps.Clear();
         }
     }
 
@@ -39,9 +41,7 @@ internal sealed partial class LocalCopy
             return Origin;
         }
 #endif
-        return CopyKey.IsPlaced(partition) && _store.FindNote(CopyKey.NoteOf(partition)) is { } note
-            ? BitConverter.ToUInt64(note)
-            : Origin;
+        return _store.FindNote(CopyKey.NoteOf(partition)) is { } note ? BitConverter.ToUInt64(note) : Origin;
     }
 
     /// <summary>The generation in which it last removed strays of a partition; -1 for never.</summary>
@@ -53,10 +53,10 @@ internal sealed partial class LocalCopy
         CopyKey.NoteOf(partition),
         [.. BitConverter.GetBytes(Random.Shared.NextInt64(1, long.MaxValue)), .. BitConverter.GetBytes(generation)]));
 
-    /// <inheritdoc cref="CopyStore.ReadByKey"/>
+    /// <summary>Reads the records of several partitions in the order of their keys.</summary>
     public IReadOnlyList<KeptRow> ReadByKey(
         (byte[] From, byte[] To)[] ranges, int most, long mostBytes, bool descending) =>
-        Guard([], (store, _) => store.ReadByKey(ranges, most, mostBytes, descending));
+        Guard([], (store, _) => store.ReadByKey(ranges, most, mostBytes, descending, _gaps.For(ranges)));
 
     private static byte[] LayoutName(long table) => [.. CopyKey.NoteOf(CopyKey.Partition(table, 0)), .. "layout"u8];
 

@@ -40,6 +40,7 @@ internal sealed partial class LocalCopy : IAsyncDisposable
     private LocalCopy(SegmentedLog log, CopyStore store, Action<StorageException> failed)
     {
         (_log, _store, _failed) = (log, store, failed);
+        _gaps = new KeyGaps(WritesIn);
         _thread = new Thread(Run) { IsBackground = true, Name = "leaderless" };
     }
 
@@ -101,7 +102,7 @@ internal sealed partial class LocalCopy : IAsyncDisposable
     /// <summary>Whether the disk is far behind the writes that nobody waits for.</summary>
     public bool IsBehind => Volatile.Read(ref _waitingBytes) > MostWaiting;
 
-    /// <summary>The note of <see cref="NoteAsync"/>; null for none.</summary>
+    /// <summary>The note of <see cref="NoteAsync(Func{byte[]})"/>; null for none.</summary>
     public byte[]? Facts => _store.FindNote(_factsName);
 
     /// <summary>The record of a row; empty when nothing is known of it.</summary>
@@ -143,6 +144,12 @@ internal sealed partial class LocalCopy : IAsyncDisposable
 
     /// <summary>Replaces <see cref="Facts"/>, on the disk.</summary>
     public Task NoteAsync(Func<byte[]> facts) => EnqueueAsync([], () => Note(_factsName, facts()));
+
+    /// <summary>One of <see cref="FolderNotes"/>; empty if it was never written.</summary>
+    public byte[] FindNote(byte[] name) => _store.FindNote(name) ?? [];
+
+    /// <summary>Replaces one of <see cref="FolderNotes"/>, on the disk.</summary>
+    public Task NoteAsync(byte[] name, byte[] note) => EnqueueAsync([], () => Note(name, note));
 
     private T Guard<T>(byte[] place, Func<CopyStore, byte[], T> read)
     {

@@ -5,21 +5,54 @@ using RaftCluster.StateMachine.Copies;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>Saves the rows of a table that the cluster has lost, as lines that <c>raftctl import</c> reads.</summary>
-internal static class LostRows
+/// <summary>
+/// Saves rows that the cluster has lost or must not get, as lines that <c>raftctl import</c> reads. The node reports
+/// each such file until an operator removes it.
+/// </summary>
+internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider time, ILogger logger)
 {
-    /// <summary>Writes the rows that are there at a time. A table without any leaves no file.</summary>
-    /// <returns>How many were written.</returns>
+    private const string Prefix = LocalCopy.FolderName + ".lost-";
+
+    /// <summary>The names of the files.</summary>
+    public string[] Files => Directory.Exists(options.Data)
+        ? [.. Directory.GetFiles(options.Data, $"{Prefix}*").Select(path => Path.GetFileName(path)).Order(StringComparer.Ordinal)]
+        : [];
+
+    /// <summary>Writes the rows that are there into a new file, and logs that. No rows leave no file.</summary>
+    /// <param name="copy">The replica.</param>
+    /// <param name="table">The revision that made the table.</param>
+    /// <param name="ranges">Where the rows are.</param>
+    /// <param name="reason">Why they are saved.</param>
+    /// <param name="since">Rows that were last written before this time are left out.</param>
     /// <exception cref="IOException">The disk is low, or has failed.</exception>
-    public static long Save(LocalCopy copy, long table, string path, long now, Func<bool> isDiskLow)
+    public void Save(LocalCopy copy, long table, IEnumerable<PlaceRange> ranges, string reason, long since = 0)
+    {
+        var now = time.GetUtcNow().ToUnixTimeMilliseconds();
+        var path = Path.Combine(options.Data, $"{Prefix}{table}-{now}.json");
+        try
+        {
+            var rows = Read(copy, ranges, 1000 * now).Where(found => found.Row.Revision >= since);
+            if (Write(rows, path) is > 0 and var count)
+            {
+                LogSaved(logger, reason, count, path);
+            }
+        }
+        catch (IOException)
+        {
+            File.Delete(path);
+            throw;
+        }
+    }
+
+    private long Write(IEnumerable<(byte[] Key, ShownRow Row)> rows, string path)
     {
         var count = 0L;
         using (var file = new FileStream(path, FileMode.Create, FileAccess.Write))
         using (var json = new Utf8JsonWriter(file))
         {
-            foreach (var (key, row) in Read(copy, table, now))
+            foreach (var (key, row) in rows)
             {
-                if (isDiskLow())
+                if (options.IsDiskLow())
                 {
                     throw new IOException("the disk is low");
                 }
@@ -52,6 +85,7 @@ internal static class LostRows
         json.WriteString("key", key);
         json.WritePropertyName("value");
         json.WriteRawValue(row.Value.Span, skipInputValidation: true);
+        json.WriteNumber("revision", row.Revision);
         if (row.TtlMs is { } left)
         {
             json.WriteNumber("ttlMs", left);
@@ -62,8 +96,8 @@ internal static class LostRows
         json.Reset();
     }
 
-    /// <summary>The definition is lost, so the table may be of either kind.</summary>
-    private static IEnumerable<PlaceRange> RangesOf(long table)
+    /// <summary>All places of a table whose definition is lost, so that it may be of either kind.</summary>
+    public static IEnumerable<PlaceRange> RangesOf(long table)
     {
         yield return PlaceRange.Of(table);
         if (table < CopyKey.PlacedBefore)
@@ -73,12 +107,17 @@ internal static class LostRows
         }
     }
 
-    private static IEnumerable<(byte[] Key, ShownRow Row)> Read(LocalCopy copy, long table, long now) =>
-        from range in RangesOf(table)
+    private static IEnumerable<(byte[] Key, ShownRow Row)> Read(
+        LocalCopy copy, IEnumerable<PlaceRange> ranges, long now) =>
+        from range in ranges
         from page in CopyPage.ReadAll(copy, range)
         from kept in page.Rows
         let versions = CopyRecord.TryRead(kept.Record)
         where versions is not null
         from row in ShownRow.Live(versions!, now)
         select (kept.Place[CopyKey.TableLength..], row);
+
+    [LoggerMessage(1922, LogLevel.Warning,
+        "{Reason}. This node's {Rows} rows are saved in {Path}, which 'raftctl import' reads")]
+    private static partial void LogSaved(ILogger logger, string reason, long rows, string path);
 }

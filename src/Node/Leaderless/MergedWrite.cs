@@ -50,7 +50,14 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
         }
 
         var before = row.IsThere ? MergedCopy.VersionOf(row) : null;
-        var written = edit.End(write.HeadAfter(before, stamp).Encode(), wanted.MayBranch);
+        var head = write.HeadAfter(before, stamp);
+        if (before is not null && wanted is { Steps: not null, TtlMs: null, MayBranch: true })
+        {
+            // The patch only inherits the expiry, so a concurrent move of it must still count.
+            head = head with { Moved = MergedCopy.ExpiryStatedAt(row) };
+        }
+
+        var written = edit.End(head.Encode(), wanted.MayBranch);
         if (written.ItemCount > Math.Max(write.MostItems, row.IsThere ? row.ItemCount : 0))
         {
             return new Stamped(new RowOutcome.TooManyItems(write.MostItems));

@@ -41,6 +41,15 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
         || Directory.Exists(Path.Combine(options.Data, LocalCopy.FolderName))
         || File.Exists(Path.Combine(options.Data, CopiesFile.Restored));
 
+    /// <summary>The recent attempts of writes that the copy has seen.</summary>
+    public AttemptLog Attempts { get; } = new(time);
+
+    /// <summary>The files of rows that were set aside.</summary>
+    public LostRows Lost { get; } = new(options, time, logger);
+
+    /// <summary>The tables that the folder had when it was opened.</summary>
+    public IReadOnlyList<long> TablesAtStart { get; private set; } = [];
+
     /// <summary>The copy, when it is open.</summary>
     public LocalCopy? Current => Volatile.Read(ref _copy);
 
@@ -66,7 +75,9 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
                 var copy = OpenFolder();
                 var isFormer = FolderNote.Of(copy, options.Node) is { } note && note.History != holders.HistoryId;
                 HasRunUnderOlderVersion = isFormer && !_begun.HasHistory(holders.HistoryId) && HasHeld(copy);
+                TablesAtStart = [.. copy.Tables.States.Keys];
                 TakeRestored(copy);
+                Attempts.Load(copy.FindNote(FolderNotes.Repeats));
 
                 // The next start must not take a folder that was only moved here for one that has run here.
                 _begun.Add(isFormer ? [] : copy.Tables.States.Keys);
@@ -178,6 +189,15 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
         NoteLosses();
     }
 
+    /// <summary>Drops a table that the cluster is known never to have had, and saves its rows.</summary>
+    public async Task DropLostAsync(long table)
+    {
+        var copy = Open();
+        SaveLost(copy, table);
+        await copy.ChangeAsync(kept => kept.Without(table)).ConfigureAwait(false);
+        _begun.Remove(one => one == table);
+    }
+
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
@@ -223,18 +243,14 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
 
     private void SaveLost(LocalCopy copy, long table)
     {
-        var now = time.GetUtcNow().ToUnixTimeMilliseconds();
-        var path = Path.Combine(options.Data, $"{LocalCopy.FolderName}.lost-{table}-{now}.json");
         try
         {
-            if (LostRows.Save(copy, table, path, 1000 * now, options.IsDiskLow) is > 0 and var rows)
-            {
-                LogLost(logger, table, rows, path);
-            }
+            Lost.Save(
+                copy, table, LostRows.RangesOf(table),
+                $"this cluster does not have the table without a leader that a former one made at revision {table}");
         }
         catch (IOException failed)
         {
-            File.Delete(path);
             FailAsSetBack($"has tables of a former cluster, whose rows can't be saved: {failed.Message}");
         }
     }
@@ -277,11 +293,6 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
 
     [LoggerMessage(1911, LogLevel.Warning, "this node's copy of the tables without a leader begins anew, to be filled by the others: {Reason}; what it was is in {Aside}")]
     private static partial void LogSetAside(ILogger logger, string reason, string aside);
-
-    [LoggerMessage(1922, LogLevel.Warning,
-        "this cluster does not have the table without a leader that a former one made at revision {Table}. This "
-        + "node's {Rows} rows of it are saved in {Path}, which 'raftctl import' reads")]
-    private static partial void LogLost(ILogger logger, long table, long rows, string path);
 
     private async ValueTask<LocalCopy> BeginAsync(LocalCopy copy, long table)
     {

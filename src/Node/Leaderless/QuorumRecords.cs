@@ -40,6 +40,9 @@ internal sealed class QuorumRecords
     /// <summary>Whether a stand-in has the row.</summary>
     public bool HasStrays { get; private set; }
 
+    /// <summary>Whether a replica knows a later attempt of the write that has read them.</summary>
+    public bool IsSuperseded { get; init; }
+
     /// <summary>Whether enough have answered for the request to go on.</summary>
     public bool IsEnough => Answered >= Quorum.Needed || HasStrays
         || (Quorum.IsSloppy && (_answered & Quorum.All.Current) != 0);

@@ -1,6 +1,7 @@
 using System.Numerics;
 using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Leaderless;
 
@@ -42,6 +43,7 @@ internal sealed class Quorums(CopyParts parts, HandOff handOff)
             var ownCounts = all.Own >= 0
                 && (quorum.Trusts(copy.Tables.CompletenessOf(partition)) || (isWrite && quorum.Needed < all.Majority));
             var mine = copy.Find(place);
+            var isSuperseded = options.Attempt is { } attempt && !parts.Own.Attempts.TryRead(attempt, mine.Span);
             ReadOnlyMemory<byte>?[] records;
             if (ownCounts && quorum.IsReachedBy(1ul << all.Own))
             {
@@ -50,7 +52,8 @@ internal sealed class Quorums(CopyParts parts, HandOff handOff)
             }
             else
             {
-                var round = new ReadRound(quorum, parts.Peers, CopyRequest.Read(place, mine), mine, share);
+                var read = CopyRequest.Read(place, mine) with { Record = options.Attempt?.Encode() };
+                var round = new ReadRound(quorum, parts.Peers, read, mine, share);
                 round.Start(ownCounts);
                 using (round.EndWith(cancellation))
                 {
@@ -58,12 +61,14 @@ internal sealed class Quorums(CopyParts parts, HandOff handOff)
                 }
 
                 records = round.TakeRecords();
+                isSuperseded |= round.IsSuperseded;
             }
 
-            var gathered = new QuorumRecords(quorum, generation, records);
+            var gathered = new QuorumRecords(quorum, generation, records) { IsSuperseded = isSuperseded };
             if (parts.HoldersOf(partition).Step == all.Step && !parts.Gossip.IsPast(generation))
             {
                 return quorum.IsSloppy && all.IsPlaced && gathered.Answered < quorum.Needed && !share.IsTooSmall
+                    && !isSuperseded
                     ? await AddStraysAsync(copy, place, gathered, isWrite, share, cancellation).ConfigureAwait(false)
                     : gathered;
             }
@@ -186,7 +191,9 @@ internal sealed class Quorums(CopyParts parts, HandOff handOff)
     private sealed class WriteRound(Quorum quorum, CopyRequest write, CopyParts parts, HandOff handOff, bool isMeasured)
         : Round(quorum, quorum.Needed == 1 ? quorum.All.Own : -1)
     {
+        private readonly long _time = parts.Clock.Now;
         private long _firstAt;
+        private int _failed;
 
         public override void Take(int copy, CopyAnswer? answer)
         {
@@ -211,9 +218,31 @@ internal sealed class Quorums(CopyParts parts, HandOff handOff)
                 Interlocked.CompareExchange(ref _firstAt, parts.Time.GetTimestamp(), 0);
             }
 
-            if (Count(copy, isDone) == Quorum.All.Nodes.Length && isMeasured)
+            if (!isDone && isMeasured)
+            {
+                NoteFailure();
+            }
+
+            var done = Count(copy, isDone);
+            if (done == Quorum.All.Majority)
+            {
+                parts.Isolated.Confirm(CopyKey.TableOf(write.Place), _time);
+            }
+
+            if (done == Quorum.All.Nodes.Length && isMeasured)
             {
                 parts.Measures.Spread?.Invoke(parts.Time.GetElapsedTime(_firstAt));
+            }
+        }
+
+        private void NoteFailure()
+        {
+            var all = Quorum.All;
+            var needsMajority = !Quorum.IsSloppy && Quorum.Needed >= all.Majority;
+            if (!needsMajority && Interlocked.Increment(ref _failed) == all.Nodes.Length - all.Majority + 1)
+            {
+                var stamp = Tombstones.Latest(CopyRecord.TryRead(write.Record)?.Seen ?? Seen.Nothing);
+                parts.Isolated.Add(CopyKey.TableOf(write.Place), Math.Min(stamp, _time));
             }
         }
     }

@@ -16,6 +16,10 @@ internal sealed class ReadRound(
     private ReadOnlyMemory<byte>?[]? _records = new ReadOnlyMemory<byte>?[quorum.All.Nodes.Length];
     private ReadOnlyMemory<byte> _mine = mine;
     private int _asked;
+    private volatile bool _isSuperseded;
+
+    /// <summary>Whether a replica knows a later attempt of the write that reads.</summary>
+    public bool IsSuperseded => _isSuperseded;
 
     /// <summary>Hands the records over. A silent copy keeps the round for seconds, and must not keep them.</summary>
     /// <returns>The records by copy; null for a copy that has not answered.</returns>
@@ -60,6 +64,11 @@ internal sealed class ReadRound(
 
             Count(copy, isDone: true);
             return;
+        }
+
+        if (answer?.IsRefused(CopyRefusal.Superseded) == true)
+        {
+            _isSuperseded = true;
         }
 
         Count(copy, isDone: false);

@@ -29,15 +29,24 @@ internal sealed record Repetition(RepeatKind Kind)
     /// <summary>How many milliseconds ago the first attempt began; null when the client does not say.</summary>
     public long? AgeMs { get; init; }
 
-    /// <summary>The row's revision before the first attempt; 0 for no row; null when the client does not say.</summary>
+    /// <summary>The row's revision before the first attempt; 0 for none; null when the client does not say.</summary>
     public long? Revision { get; init; }
+
+    /// <summary>Whether all earlier attempts had the idempotency key of this one.</summary>
+    public bool HasOneKey { get; init; }
+
+    /// <summary>The <see cref="CopyRecord.StateOf"/> of the row at each replica that an earlier attempt read.</summary>
+    public IReadOnlyList<long> StatesBefore { get; init; } = [];
+
+    /// <summary>Whether those replicas are a majority.</summary>
+    public bool IsBeforeExact { get; init; }
 
     /// <summary>Whether an earlier attempt may have been applied.</summary>
     public bool MayBeRepeat => Kind != RepeatKind.First;
 
     /// <summary>
-    /// Reads <c>false</c>, <c>true; age=MS</c> or <c>maybe; revision=N</c>. The parameters are optional. Other words
-    /// count as <c>true</c>, as nodes before 0.4.0 take them.
+    /// Reads <c>false</c>, <c>true; age=MS; same-key</c> or <c>maybe; revision=N</c>. The parameters are optional.
+    /// Other words count as <c>true</c>, as nodes before 0.4.0 take them.
     /// </summary>
     public static Repetition Parse(string text)
     {
@@ -50,7 +59,12 @@ internal sealed record Repetition(RepeatKind Kind)
         };
         return kind == RepeatKind.First
             ? new Repetition(kind)
-            : new Repetition(kind) { AgeMs = NumberOf(parts, "age="), Revision = NumberOf(parts, "revision=") };
+            : new Repetition(kind)
+            {
+                AgeMs = NumberOf(parts, "age="),
+                Revision = NumberOf(parts, "revision="),
+                HasOneKey = parts.Contains("same-key", StringComparer.OrdinalIgnoreCase),
+            };
     }
 
     /// <summary>When the first attempt began, in microseconds since 1970; null when the client does not say.</summary>
@@ -58,18 +72,36 @@ internal sealed record Repetition(RepeatKind Kind)
 
     /// <summary>Whether a row may have been written or deleted since the first attempt began.</summary>
     /// <param name="row">The row.</param>
+    /// <param name="record">Its record.</param>
     /// <param name="clock">The clock. The clock of another writer may be behind it by the allowed skew.</param>
     /// <param name="floor">The latest time of a forgotten tombstone.</param>
-    public bool MayBeOvertaken(RowVersions row, CopyClock clock, long floor)
+    public bool MayBeOvertaken(RowVersions row, ReadOnlySpan<byte> record, CopyClock clock, long floor)
     {
         var now = clock.Now;
         var latest = Tombstones.Latest(row.Seen);
         if (Revision is { } revision)
         {
-            return revision == 0 ? ShownRow.Live(row, now).Count > 0 : latest > revision;
+            return latest > revision;
+        }
+
+        if (latest > 0 && StatesBefore.Contains(CopyRecord.StateOf(record)))
+        {
+            return false;
         }
 
         return FirstAt(now) is { } first && (latest == 0 ? floor >= first : latest >= first - clock.Skew);
+    }
+
+    /// <summary>
+    /// Whether a row of a table with <c>newest</c> is known to have been written during the call. The write then
+    /// counts as replaced by that one, whether an earlier attempt was applied or not.
+    /// </summary>
+    public bool IsOvertaken(RowVersions row, long now)
+    {
+        var latest = Tombstones.Latest(row.Seen);
+
+        // A single replica may have lacked an earlier write when it was read.
+        return StatesBefore.Count > 0 && latest > StatesBefore.Max() && (IsBeforeExact || latest >= FirstAt(now));
     }
 
     /// <summary>A number that can't be read is the one with which the fewest repeats pass.</summary>

@@ -16,6 +16,9 @@ internal readonly record struct RowOptions(int? W = null, int? R = null, bool? S
     /// <summary>Stands for more than half of them.</summary>
     public const int Majority = -2;
 
+    /// <summary>Which attempt of a write the request is; null when that is unknown.</summary>
+    public WriteAttempt? Attempt { get; init; }
+
     /// <summary>Refuses numbers that a table with so many copies does not have; null when it has them.</summary>
     public RowOutcome? Check(int copies)
     {
@@ -31,9 +34,13 @@ internal readonly record struct RowOptions(int? W = null, int? R = null, bool? S
     public RowOptions In(Table table)
     {
         var settings = table.Definition.Leaderless!;
-        return new(
-            W ?? settings.W, R ?? settings.R, Sloppy ?? settings.Sloppy,
-            Partitions.ArePlaced(table) ? settings.N : null);
+        return this with
+        {
+            W = W ?? settings.W,
+            R = R ?? settings.R,
+            Sloppy = Sloppy ?? settings.Sloppy,
+            N = Partitions.ArePlaced(table) ? settings.N : null,
+        };
     }
 
     /// <summary>

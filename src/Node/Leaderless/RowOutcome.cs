@@ -27,7 +27,11 @@ internal abstract record RowOutcome
 
     /// <summary>There is no such row.</summary>
     /// <param name="Context">What a put of a merged row sends back whose writer found none; otherwise null.</param>
-    public sealed record Absent(string? Context = null) : RowOutcome;
+    public sealed record Absent(string? Context = null) : RowOutcome
+    {
+        /// <summary>The time of the delete or the expired write that the replicas remember; 0 for none.</summary>
+        public long Revision { get; init; }
+    }
 
     /// <summary>No copy that answered has a record of the row that can be read. Nothing was done.</summary>
     public sealed record Unreadable : RowOutcome;
@@ -86,7 +90,14 @@ internal abstract record RowOutcome
     /// An earlier attempt may have been applied, and a second one would count twice or undo later writes. This one
     /// did nothing.
     /// </summary>
-    public sealed record NotRepeated : RowOutcome;
+    /// <param name="IsOvertaken">Whether another write during the call is known to have replaced the row.</param>
+    public sealed record NotRepeated(bool IsOvertaken = false) : RowOutcome;
+
+    /// <summary>The client has sent a later attempt of this write. This one did nothing.</summary>
+    public sealed record Superseded : RowOutcome;
+
+    /// <summary>This node has yet to set aside its rows from before an accepted loss. Nothing was done.</summary>
+    public sealed record GivenUp : RowOutcome;
 
     /// <summary>More copies are asked for than there are. Nothing was done.</summary>
     /// <param name="Term">What asked for them.</param>

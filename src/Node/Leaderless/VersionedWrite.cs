@@ -29,11 +29,17 @@ internal readonly record struct Stamped(
 internal readonly record struct VersionedWrite(
     TableDefinition Table, WantedWrite Wanted, CopyClock Clock, int MostItems)
 {
+    /// <summary>A write that has waited for more microseconds takes the time of its beginning.</summary>
+    private const long MaxDelay = 100_000;
+
     /// <summary>The versions that its writer was shown; null when it does not say.</summary>
     public Seen? Replaced { get; init; }
 
     /// <summary>What its writer was shown of a merged row; null when it does not say.</summary>
     public ReadContext? Read { get; init; }
+
+    /// <summary>The time at which it began to ask the copies.</summary>
+    public long BeganAt { get; init; }
 
     /// <summary>Whether a majority of the copies told what they have.</summary>
     public bool HasMajority { get; init; }
@@ -67,6 +73,11 @@ internal readonly record struct VersionedWrite(
         var time = Wanted.Repetition?.FirstAt(Clock.Now) is { } first
             ? Math.Max(first, latest + 1)
             : Clock.Next(latest);
+        if (time - BeganAt > MaxDelay)
+        {
+            time = Math.Max(BeganAt, latest + 1);
+        }
+
 #if CHAOS
         time = StateMachine.Mutant.Is(StateMachine.Mutant.StampWithoutAsking) ? StateMachine.Mutant.LocalClock() : time;
 #endif

@@ -48,6 +48,11 @@ internal sealed class VoterGate(CopyParts parts, CopyServer server)
                 + $"last, so this waits for {string.Join(", ", staying.Where((_, at) => !areSettled[at]))}: {Look}";
         }
 
+        if (!isAlive && all.Nodes.Contains(node))
+        {
+            LossWarnings.SilentVoter(parts.Logger, node);
+        }
+
         return isReady ? null
             : all.Nodes.Contains(node) ? $"{node} has yet to deliver its rows of the tables without a leader: {Look}"
             : $"{node} has yet to be filled with the rows of the tables without a leader: {Look}";

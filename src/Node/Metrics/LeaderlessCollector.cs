@@ -12,6 +12,7 @@ internal sealed class LeaderlessCollector(LeaderlessNode? node, IClusterStatus c
         sheet.Set(Series.LeaderlessTables, node?.Tables.Leaderless.Count ?? 0);
         sheet.Set(Series.LeaderlessIncomplete, node?.Incomplete ?? 0);
         sheet.Set(Series.LeaderlessTombstones, node?.Sweep.Kept ?? 0);
+        sheet.Set(Series.LeaderlessLostFiles, node?.LostFiles.Length ?? 0);
         var (waiting, compared) = (node?.Waiting, node?.Compared.ToDictionary());
         foreach (var peer in consensus.Status.Members.Select(member => member.Member.Id).Where(id => id != self))
         {

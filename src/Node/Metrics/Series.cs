@@ -136,6 +136,9 @@ internal static class Series
         "raftcluster_leaderless_unreadable_total",
         "How often a request or a sweep met a stored row that can't be read. Lists leave such a row out; a put or a "
         + "delete replaces it.");
+    public static readonly SeriesDefinition LeaderlessLostFiles = Gauge(
+        "raftcluster_leaderless_lost_files",
+        "Files in the node's data folder with acknowledged rows that no table shows: the node has set them aside.");
     public static readonly SeriesDefinition LeaderlessForgotten = Counter("raftcluster_leaderless_forgotten_total", "Deleted and expired rows that the node's copy forgot after every member had them.");
 
     // Placed tables.

@@ -143,6 +143,13 @@ internal static class BackupCommand
                 $"raftcluster-node: {table.Name} has no leader and is empty: none of these backups has rows of it");
         }
 
+        foreach (var table in restored.Leaderless.Where(table => table.MayLackColumns))
+        {
+            error.WriteLine(
+                $"raftcluster-node: {table.Name} has no leader, so its rows are from after that revision: if a column "
+                + "was dropped in between, later rows show null in it. Leave out the later files to avoid that");
+        }
+
         foreach (var table in restored.Later)
         {
             error.WriteLine(

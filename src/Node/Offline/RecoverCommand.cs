@@ -114,6 +114,7 @@ internal static class RecoverCommand
                     "IF TABLES ARE PLACED, KEEP THEIR FOLDERS 'leaderless': those have rows that this node lacks.\n"
                     + "Move each into the new folder of a node of the same name before it joins, and then run\n"
                     + "'raftctl placement resume'.");
+                output.WriteLine("In tables without a leader, a row is back if only the lost disks had its delete.");
             }
 
             output.WriteLine($"start it   {Product.Command} --node {identity.Node} --data {recovery.Newest.Path}");

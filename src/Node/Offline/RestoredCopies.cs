@@ -13,7 +13,11 @@ namespace RaftCluster.Node.Offline;
 /// <param name="Name">Its name.</param>
 /// <param name="Rows">How many rows it had when its backup was made.</param>
 /// <param name="File">That backup; null when none has the table's rows.</param>
-internal sealed record RestoredTable(string Name, long Rows, string? File);
+internal sealed record RestoredTable(string Name, long Rows, string? File)
+{
+    /// <summary>Whether its rows are from after the restored revision, and a column takes no null.</summary>
+    public bool MayLackColumns { get; init; }
+}
 
 /// <summary>Takes each table without a leader from the last backup that has it.</summary>
 internal static class RestoredCopies
@@ -52,7 +56,11 @@ internal static class RestoredCopies
         return [.. tables.Select(table => older.Contains(table.Created)
             ? new RestoredTable(table.Name, olderCounts.GetValueOrDefault(table.Created), chain.Files[last - 1])
             : new RestoredTable(
-                table.Name, counts.GetValueOrDefault(table.Created), Has(table) ? chain.Files[last] : null))];
+                table.Name, counts.GetValueOrDefault(table.Created), Has(table) ? chain.Files[last] : null)
+            {
+                MayLackColumns = !isWhole && Has(table) && !table.Definition.IsFree
+                    && table.Definition.Columns.Any(static column => !column.Nullable),
+            })];
     }
 
     /// <summary>Fetches the rows of the tables of all voters, after a chain was put together without any.</summary>

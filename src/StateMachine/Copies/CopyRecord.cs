@@ -200,7 +200,14 @@ public static class CopyRecord
             return isAhead && (!isBehind || one.Columns.IsEmpty) ? mine : other;
         }
 
-        var merged = Encode(left.Merge(right));
+        var both = left.Merge(right);
+        if (left.Merged is { } first && right.Merged is { } second && both.Merged is { IsBranched: true } joined
+            && MergedCopy.KeepMoves(joined, first, second) is var moved && moved != joined)
+        {
+            both = RowVersions.Of(moved);
+        }
+
+        var merged = Encode(both);
         return merged.AsSpan().SequenceEqual(mine.Span) ? mine
             : merged.AsSpan().SequenceEqual(other.Span) ? other
             : merged;
@@ -220,6 +227,13 @@ public static class CopyRecord
 
     /// <summary>What tells one record from another; 0 for a row of which nothing is known.</summary>
     public static ulong HashOf(ReadOnlySpan<byte> record) => record.IsEmpty ? 0 : XxHash3.HashToUInt64(record);
+
+    /// <summary>
+    /// A number that each write of a row changes: the time of a record of the first kind, and the hash of any other.
+    /// </summary>
+    public static long StateOf(ReadOnlySpan<byte> record) => record is [Format, One, _, .. { Length: >= 8 } rest]
+        ? BinaryPrimitives.ReadInt64LittleEndian(rest)
+        : (long)HashOf(record);
 
     private static bool IsReadable(RowVersion version) =>
         version.IsDelete || CopyValue.IsReadable(version.Content.Span);

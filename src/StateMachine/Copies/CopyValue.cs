@@ -25,7 +25,7 @@ public readonly record struct CopyValue(long Created, uint Writes, long TtlMs, R
     /// <summary>Version 0.2.0 kept no head for a merged row whose update outlived a later delete.</summary>
     private const byte Headless = (byte)'{';
 
-    /// <summary>When its expiry was last moved, in microseconds since 1970; 0 for never.</summary>
+    /// <summary>When its expiry was moved, or stated by an earlier write, in microseconds since 1970; else 0.</summary>
     public long Moved { get; init; }
 
     /// <summary>When a version with this content and a time is gone, in microseconds since 1970; null for never.</summary>

@@ -65,6 +65,7 @@ public sealed partial class EveryEndpointInputTests
         ["query n"] = ["0", "x"],
         ["query conflicts"] = ["maybe"],
         ["query accept-loss"] = ["maybe"],
+        ["query import"] = ["maybe"],
         ["query layout"] = ["maybe"],
         ["header Last-Event-ID"] = ["x", "-1", "9223372036854775807"],
         ["header Raft-Consistency"] = ["strong", ""],

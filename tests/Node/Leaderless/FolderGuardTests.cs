@@ -132,9 +132,7 @@ public sealed class FolderGuardTests
                 && await copies[3].GetAsync("k", _all) is RowOutcome.Found or RowOutcome.Absent);
 
         Assert.Equal(expected, await copies[2].ValueAsync("k", _all));
-        Assert.Equal(
-            expected is null ? ["""{"key":"k","value":{}}"""] : [],
-            Directory.GetFiles(copies[3].Data, "leaderless.lost-*").SelectMany(File.ReadAllLines));
+        Assert.Equal(expected is null ? ["k"] : [], copies[3].LostKeys);
     }
 
     [Fact]
@@ -272,7 +270,7 @@ public sealed class FolderGuardTests
         await node.StopAsync();
         var facts = new CopyFacts(node.Holders with { Configuration = configuration }).Encode();
         await using var copy = LocalCopy.Open(node.Data, static failed => throw failed);
-        await copy.NoteAsync(() => [.. BitConverter.GetBytes(Former), .. facts.AsSpan(..^sizeof(long))]);
+        await copy.NoteAsync(() => [.. BitConverter.GetBytes(Former), .. facts.AsSpan(..^(2 * sizeof(long)))]);
     }
 
     /// <summary>Restarts some nodes in a history of which only the first node knows the fork.</summary>

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using RaftCluster.Node.Leaderless;
 using RaftCluster.StateMachine;
+using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Node.Leaderless;
 
@@ -99,9 +100,10 @@ public sealed class PlacedMoveTests
         Assert.Null(await cluster[1].Node.PrepareLeavingAsync("n2", isAlive: false, Cancellation));
         Assert.Equal(("1", null), (await cluster[1].ValueAsync(kept), await cluster[1].ValueAsync(lost)));
 
-        // A disk that returns brings its rows all the same.
         cluster[2].IsAway = false;
-        await cluster[1].HasAsync(lost, "2");
+        await Eventually.HoldsAsync("the disk that returns sets its rows aside", () => cluster[2].Node.LostFiles is [_]);
+        await cluster.SettleAsync();
+        Assert.Null(await cluster[1].ValueAsync(lost));
     }
 
     [Fact]

@@ -2,6 +2,7 @@ using System.Text;
 using RaftCluster.Node.Leaderless;
 using RaftCluster.StateMachine.Copies;
 using RaftCluster.StateMachine.Versions;
+using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Node.Leaderless;
 
@@ -89,6 +90,81 @@ public sealed class RepeatedWriteTests
 
         Assert.IsType<RowOutcome.TooManyWriters>(await cluster[1].PutAsync("k", Mine));
         Assert.IsType<RowOutcome.Removed>(await cluster[1].DeleteAsync("k"));
+    }
+
+    [Theory]
+    [InlineData("newest")]
+    [InlineData("record")]
+    [InlineData("merge")]
+    public async Task Attempt_that_arrives_after_its_repeat_writes_nothing(string rule)
+    {
+        await using var copies = TestCopies.Start(3, $$"""{"key":"given","leaderless":{},"conflicts":"{{rule}}"}""");
+        copies[1].IsAway = true;
+        Assert.IsType<RowOutcome.Written>(await AttemptAsync(copies[2], Mine, ageMs: 2));
+        await copies[3].DeleteAsync("k");
+        copies[1].IsAway = false;
+
+        Assert.IsType<RowOutcome.Superseded>(await AttemptAsync(copies[1], Mine, ageMs: 0));
+        Assert.IsType<RowOutcome.Superseded>(await AttemptAsync(copies[1], Mine, ageMs: 1));
+        Assert.Null(await copies[1].ValueAsync("k"));
+    }
+
+    [Fact]
+    public async Task Repeat_is_remembered_through_a_restart()
+    {
+        await using var copies = TestCopies.Start(1);
+        await AttemptAsync(copies[1], Mine, ageMs: 1);
+        await Eventually.HoldsAsync("it is saved", () => copies[1].Node.Own.Open().FindNote(FolderNotes.Repeats).Length > 0);
+        await copies[1].StopAsync();
+        copies[1].Begin();
+
+        Assert.IsType<RowOutcome.Superseded>(await AttemptAsync(copies[1], Mine, ageMs: 0));
+    }
+
+    [Fact]
+    public async Task Repeat_replaces_a_recent_write_if_no_attempt_has_read_the_row()
+    {
+        await using var copies = TestCopies.Start(3);
+        await copies[1].PutAsync("k", Theirs, new RowOptions(W: RowOptions.All));
+        PassHorizon(copies);
+
+        Assert.IsType<RowOutcome.Written>(await AttemptAsync(copies[2], Mine, ageMs: 1));
+        Assert.Equal(Mine, await copies[1].ValueAsync("k"));
+    }
+
+    [Fact]
+    public async Task Repeat_knows_that_a_write_has_followed_its_first_attempt()
+    {
+        await using var copies = TestCopies.Start(2);
+        await AttemptAsync(copies[1], Mine, ageMs: 0);
+        await copies[2].PutAsync("k", Theirs);
+        PassHorizon(copies);
+
+        Assert.Equal(new RowOutcome.NotRepeated(IsOvertaken: true), await AttemptAsync(copies[2], Mine, ageMs: 1));
+        Assert.Equal(Theirs, await copies[1].ValueAsync("k"));
+    }
+
+    [Fact]
+    public async Task Replica_that_has_restarted_does_not_vouch_for_a_repeat()
+    {
+        await using var copies = TestCopies.Start(1);
+        await AttemptAsync(copies[1], Mine, ageMs: 0);
+        await copies[1].PutAsync("k", Theirs);
+        await copies[1].StopAsync();
+        copies[1].Begin();
+
+        Assert.Equal(new RowOutcome.NotRepeated(), await AttemptAsync(copies[1], Mine, ageMs: 3_600_000));
+    }
+
+    /// <summary>Has the replicas' memory of attempts reach back further than any repeat waits.</summary>
+    private static void PassHorizon(TestCopies copies) =>
+        copies.Nodes.ToList().ForEach(node => node.Time.Passed = TimeSpan.FromMinutes(30));
+
+    private static Task<RowOutcome> AttemptAsync(TestHolder node, string value, long ageMs)
+    {
+        var repetition = ageMs == 0 ? null : Repetition.Parse($"true; age={ageMs}; same-key");
+        var attempt = WriteAttempt.Of(node.Table.Created, "k"u8.ToArray(), "key", repetition);
+        return node.WriteAsync("k", Write(value, repetition), new RowOptions { Attempt = attempt });
     }
 
     private static WantedWrite Write(string? value, Repetition? repetition = null) => value is null

@@ -115,6 +115,26 @@ public sealed class RowExpiryTests
         Assert.Equal((Jam, null), (System.Text.Encoding.UTF8.GetString(only.Value.Span), only.Expires));
     }
 
+    [Theory]
+    [InlineData(5 * Hour, null, 5)]
+    [InlineData(Hour / 2, null, 0.5)]
+    [InlineData(5 * Hour, 2 * Hour, 2)]
+    public async Task Patch_keeps_a_concurrent_move_unless_it_states_a_ttl(long movedMs, long? patchMs, double hours)
+    {
+        await using var copies = Start("merge");
+        await copies[1].PutAsync("a", Tea, _all, ttlMs: Hour);
+        copies[2].IsAway = true;
+        await copies[2].MoveExpiryAsync("a", movedMs, _alone);
+        RowStep[] steps = [new(StepKind.Patch, "", System.Text.Encoding.UTF8.GetBytes(Jam))];
+        await copies[1].WriteAsync("a", new WantedWrite { Steps = steps }, _alone);
+        await copies[1].WriteAsync("a", new WantedWrite { Steps = steps, TtlMs = patchMs }, _alone);
+
+        copies[2].IsAway = false;
+        var row = Assert.IsType<RowOutcome.Found>(await copies[1].GetAsync("a", _all)).Row;
+        Assert.Equal(Jam, System.Text.Encoding.UTF8.GetString(row.Value.Span));
+        Assert.InRange(row.TtlMs!.Value, (hours - 0.25) * Hour, (hours * Hour) + 1);
+    }
+
     private static TestCopies Start(string rule) =>
         TestCopies.Start(2, $$"""{"key":"given","leaderless":{},"conflicts":"{{rule}}"}""");
 }

@@ -150,6 +150,9 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
     /// <summary>Sees each frame for it first, and may delay or lose it.</summary>
     public Func<PeerChannel, byte[], Task>? Arriving { get; set; }
 
+    /// <summary>Whether a leader confirms that it has applied all that is committed.</summary>
+    public bool IsCaughtUp { get; set; }
+
     public long LostUpTo { get; set; }
 
     /// <summary>Whether the others can't reach it, nor it them.</summary>
@@ -205,7 +208,8 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
             FreeBytes = () => FreeBytes,
             Budget = Budget,
             RecordMemory = new MemoryBudget("records", RecordBytes),
-            Log = _log,
+            Log = _log ?? new FollowerLog(),
+            CatchUp = _ => Task.FromResult(IsCaughtUp),
             HasRoomForRepairs = () => HasRoomForRepairs,
             Stop = (_, why) => Stopped = why,
             Epoch = Epoch,
@@ -244,6 +248,10 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
             Begin();
         };
     }
+
+    /// <summary>The keys of the rows that it has set aside.</summary>
+    public string[] LostKeys => [.. Node.LostFiles.SelectMany(file => File.ReadAllLines(Path.Combine(_data, file)))
+        .Select(line => System.Text.Json.JsonElement.Parse(line).GetProperty("key").GetString()!)];
 
     /// <summary>How long the files of its copy's store are.</summary>
     public long StoreBytes =>
@@ -323,6 +331,16 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
 
     private void Apply(Operation operation) => Apply(EntryCodec.EncodeTransaction(Transaction.Of(operation)));
 
+    private sealed class FollowerLog : IPlacementLog
+    {
+        public bool Leads => false;
+
+        public int StateVersion => EntryCodec.Format;
+
+        public ValueTask<Proposal> ProposeAsync(ReadOnlyMemory<byte> transaction, CancellationToken cancellation) =>
+            new(new Proposal.NotLeader());
+    }
+
     private sealed class LinkWithoutRepairs(ICopyLink link) : ICopyLink
     {
         public ValueTask<TReply> AskCopyAsync<TReply>(
@@ -337,6 +355,11 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
 internal sealed class ShiftedTime : TimeProvider
 {
     public TimeSpan Ahead { get; set; }
+
+    /// <summary>How far its monotonic clock is ahead.</summary>
+    public TimeSpan Passed { get; set; }
+
+    public override long GetTimestamp() => base.GetTimestamp() + (long)(Passed.TotalSeconds * TimestampFrequency);
 
     public override DateTimeOffset GetUtcNow() => base.GetUtcNow() + Ahead;
 }

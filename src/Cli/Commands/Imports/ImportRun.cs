@@ -15,16 +15,27 @@ namespace RaftCluster.Cli;
 /// <param name="SkipsRefused">Whether rows that can't be written are named and left out.</param>
 internal sealed record ImportPlan(string? Table, string Prefix, string? To, bool KeepsExisting, bool WithLeased, bool SkipsRefused)
 {
+    private static readonly TimeSpan _longestLife = TimeSpan.FromDays(365);
+
     internal bool HasColumns => Table is not null and not "kv";
 
     /// <summary>
     /// Whether a row is left out: it had a lease, and the file tells no time that a lease here can have.
     /// </summary>
     internal bool LeavesOut(ImportedRow row) =>
-        row.IsLeased && !WithLeased && !(row.TimeLeft <= TimeSpan.FromDays(365));
+        row.IsLeased && !WithLeased && !(row.TimeLeft <= _longestLife);
 
     /// <summary>How long a row lives from now on; null for ever.</summary>
-    internal TimeSpan? TimeToLiveOf(ImportedRow row) => row.IsLeased && WithLeased ? null : row.TimeLeft;
+    /// <remarks>A node whose clock is behind lists a little more than the longest time that nodes take.</remarks>
+    internal TimeSpan? TimeToLiveOf(ImportedRow row)
+    {
+        if (row.IsLeased && WithLeased)
+        {
+            return null;
+        }
+
+        return row.IsListed && row.TimeLeft > _longestLife ? _longestLife : row.TimeLeft;
+    }
 
     /// <summary>What is known against a row; null when it can be tried.</summary>
     internal string? FaultOf(ImportedRow row) => row.Fault
@@ -45,16 +56,11 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     /// <summary>Nodes take no shorter time to live.</summary>
     private static readonly TimeSpan _shortestLife = TimeSpan.FromMilliseconds(100);
 
-    private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(200);
-
     private readonly ProgressLine _progress = new(context.Terminal);
-    private readonly WriteOptions _options = new() { When = plan.KeepsExisting ? Precondition.Absent : Precondition.None };
+    private readonly RowImport _writer = new(context, client, plan);
 
     // The later of two rows with one key counts: it waits until the earlier one is written.
     private readonly ConcurrentDictionary<string, Task> _underWay = new(StringComparer.Ordinal);
-
-    private readonly Lazy<Task<TableDefinition?>> _table = new(
-        () => client.Tables.GetAsync(plan.Table!, cancellation: context.Cancellation));
 
     private long _tried;
     private long _written;
@@ -183,16 +189,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         var left = plan.TimeToLiveOf(row);
         try
         {
-            var mustStay = left is null && (row.IsListed || row.IsLeased) && plan.HasColumns
-                && (await _table.Value)?.Leaderless?.TimeToLive is not null;
-            var options = _options with
-            {
-                ContentType = row.ContentType,
-                TimeToLive = mustStay ? Timeout.InfiniteTimeSpan : left,
-            };
-            var result = plan.HasColumns
-                ? await PutAsync(write, options)
-                : await client.PutAsync(write.Key, row.Value, options, context.Cancellation);
+            var result = await _writer.PutAsync(write.Key, row, () => _stop is not null);
             _ = result is PutResult.Refused ? Interlocked.Increment(ref _kept) : Interlocked.Increment(ref _written);
             _ = Interlocked.Add(ref _expiring, result is not PutResult.Refused && left is not null ? 1 : 0);
         }
@@ -214,55 +211,6 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             }
 
             _stop ??= new Stop(row, failed);
-        }
-    }
-
-    /// <summary>Writes a row of a table, and again while too few copies confirm it and the timeout lasts.</summary>
-    /// <remarks>The node rejects a repeat that could replace the write of another client.</remarks>
-    private async Task<PutResult> PutAsync(Writing write, WriteOptions options)
-    {
-        var (rows, time) = (client.Table(plan.Table!), context.Terminal.Time);
-        var began = time.GetTimestamp();
-        OutcomeUnknownException? open = null;
-        while (true)
-        {
-            try
-            {
-                return await rows.PutAsync(write.Key, write.Row.Value, options, context.Cancellation);
-            }
-            catch (OutcomeUnknownException unknown) when (unknown.Code is "copies-timeout")
-            {
-                open = unknown;
-            }
-            catch (RaftClusterException) when (open is not null)
-            {
-                // That the repeat failed says nothing of the attempt before it.
-                throw open;
-            }
-
-            var isSafe = await IsRepeatSafeAsync();
-            var left = context.Timeout - time.GetElapsedTime(began) - _pause;
-            if (!isSafe || left < _pause || _stop is not null)
-            {
-                throw open;
-            }
-
-            await Task.Delay(_pause, time, context.Cancellation);
-            options = options with { Patience = left, RepeatsAfter = time.GetElapsedTime(began) };
-        }
-    }
-
-    /// <summary>A put that reaches few copies adds its difference to a sum, and so may count twice.</summary>
-    private async Task<bool> IsRepeatSafeAsync()
-    {
-        try
-        {
-            return await _table.Value is { } table
-                && !(table.Columns ?? []).Any(static column => column.Merge == ColumnMerge.Sum);
-        }
-        catch (RaftClusterException)
-        {
-            return false;
         }
     }
 
@@ -307,11 +255,6 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         RaftClusterException { Code: "table-absent" } =>
             "Make the table first, with 'raftctl table create'. Then run it again.",
         RaftClusterException { Code: "unauthenticated" } => "Run it again with a token that the nodes know.",
-        RaftClusterException { Code: "too-large" } when plan.HasColumns
-            && failure.Message.Contains("(--max-value)", StringComparison.Ordinal) =>
-            "A listed row also has the columns that were added after it was written, so it can be longer than a node "
-            + "takes. Raise --max-value on the nodes, or take those columns out of the file and the table, and add "
-            + "them afterwards. --skip-refused names such rows, and goes on without them.",
         _ when failure is InvalidDataException || IsOwnFault(failure) =>
             "--skip-refused names such rows, and goes on without them.",
         _ => "Run again, it writes them all.",

@@ -79,6 +79,13 @@ internal static class CopiesCommand
             }
 
             list.End();
+            if (context.Parsed.GetValue(acceptsLoss))
+            {
+                await terminal.Error.WriteLineAsync(
+                    "Writes that only the lost disks had are gone, so rows whose deletes only they had are back. "
+                    + "A disk that returns sets its rows aside, and 'raftctl doctor' names the file.");
+            }
+
             return compared.Compared.All(copy => copy.Whole) ? ExitCodes.Ok : ExitCodes.Unavailable;
         }));
         return command;

@@ -12,7 +12,11 @@ internal static class CopyRefusals
     public static Problem Of(RowOutcome outcome) => outcome switch
     {
         RowOutcome.Absent absent =>
-            new Problem(ProblemCode.Absent, "there is no row of this key") { Context = absent.Context },
+            new Problem(ProblemCode.Absent, "there is no row of this key")
+            {
+                Context = absent.Context,
+                RowRevision = absent.Revision,
+            },
         RowOutcome.StaleContext => new Problem(
             ProblemCode.PreconditionFailed,
             "the table's columns have changed since the read, or the row has changed and is too large for a context to "
@@ -23,6 +27,21 @@ internal static class CopyRefusals
             ProblemCode.TooFewCopies,
             "the copies within reach lack writes that the context shows; nothing was done. Ask another node, or read "
             + "the row again")
+        { Retryable = true },
+        RowOutcome.NotRepeated { IsOvertaken: true } => new Problem(
+            ProblemCode.CopiesTimeout,
+            "the row was written after the first attempt began, so this one did nothing. That later write has "
+            + "replaced whatever an earlier attempt wrote",
+            HeaderNames.IdempotencyRepeat)
+        { Outcome = ProblemOutcome.Unknown },
+        RowOutcome.Superseded => new Problem(
+            ProblemCode.CopiesTimeout,
+            "a repeat under this Idempotency-Key has arrived before this attempt, which therefore did nothing. Read "
+            + "the row, and give a new write a new key")
+        { Outcome = ProblemOutcome.Unknown },
+        RowOutcome.GivenUp => new Problem(
+            ProblemCode.TooFewCopies,
+            "the table has gone on without this node's disk, whose rows are now set aside; nothing was done. Ask again")
         { Retryable = true },
         RowOutcome.NotRepeated => new Problem(
             ProblemCode.CopiesTimeout,

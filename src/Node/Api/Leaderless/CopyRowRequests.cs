@@ -32,7 +32,7 @@ internal static class CopyRowRequests
     /// <summary>Writes a row. Without a key it makes one.</summary>
     public static ValueTask PutAsync(
         RequestContext request, Table table, byte[]? key, JsonElement value, long? ttlMs, Repetition? repetition,
-        RowOptions options)
+        RowOptions options, bool isImport = false)
     {
         if (key is null && repetition is { MayBeRepeat: true })
         {
@@ -57,7 +57,7 @@ internal static class CopyRowRequests
             row = JsonText.WithoutEscapedPairs(row);
         }
 
-        if (TableWrite.CheckLength(request, row) is { } tooLong)
+        if (RowLimits.Check(request, ref row, isImport) is { } tooLong)
         {
             return request.RefuseAsync(tooLong);
         }
@@ -105,7 +105,7 @@ internal static class CopyRowRequests
             early ?? ResultOf(
                 table,
                 await request.Node.Leaderless!.Rows.MoveExpiryAsync(
-                    table, key, ttl, options, repetition, deadline.Token),
+                    table, key, ttl, WithAttempt(request, table, key, repetition, options), repetition, deadline.Token),
                 repetition));
     }
 
@@ -128,7 +128,8 @@ internal static class CopyRowRequests
     {
         using var deadline = request.StartDeadline();
         return await request.Node.Leaderless!.Rows.WriteAsync(
-            table, key, Complete(request, table, write), options, deadline.Token);
+            table, key, Complete(request, table, write), WithAttempt(request, table, key, write.Repetition, options),
+            deadline.Token);
     }
 
     /// <summary>A client that sends a key counts on it, unless it marks its repeats.</summary>
@@ -140,6 +141,10 @@ internal static class CopyRowRequests
             "a table without a leader keeps no idempotency keys, so a change of a sum that is sent again would count "
             + "twice; nothing was done. "
             + "Leave the key out, and send the request once");
+
+    private static RowOptions WithAttempt(
+        RequestContext request, Table table, byte[] key, Repetition? repetition, RowOptions options) =>
+        options with { Attempt = WriteAttempt.Of(table.Created, key, request.Options.IdempotencyKey, repetition) };
 
     private static WantedWrite Complete(RequestContext request, Table table, WantedWrite write) => write with
     {
@@ -160,7 +165,8 @@ internal static class CopyRowRequests
 
         using var deadline = request.StartDeadline();
         var outcome = await request.Node.Leaderless!.Rows.WriteAsync(
-            table, key, Complete(request, table, write), options, deadline.Token);
+            table, key, Complete(request, table, write), WithAttempt(request, table, key, write.Repetition, options),
+            deadline.Token);
         await request.AnswerAsync(ResultOf(table, outcome, write.Repetition, made));
     }
 

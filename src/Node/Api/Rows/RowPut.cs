@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text.Json;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
@@ -7,6 +8,12 @@ namespace RaftCluster.Node.Api;
 /// <summary>Puts a JSON row under a key that the caller gives.</summary>
 internal sealed class RowPut(string table, byte[] key, JsonElement json, LeaseChoice lease) : TableWrite(table)
 {
+    /// <summary>The digits of a key that is a revision.</summary>
+    private const int RevisionDigits = 19;
+
+    /// <summary>Whether the row comes from an export.</summary>
+    public bool IsImport { get; init; }
+
     /// <inheritdoc/>
     public override bool PutsOnLease => lease.Id > 0;
 
@@ -22,13 +29,13 @@ internal sealed class RowPut(string table, byte[] key, JsonElement json, LeaseCh
             return Plan.Refuse(Refusals.OfInput(fault));
         }
 
-        if (CheckLength(request, row) is { } refused)
+        if ((RowLimits.Check(request, ref row, IsImport) ?? CheckImportedKey(request, found)) is { } refused)
         {
             return Plan.Refuse(refused);
         }
 
-        // Where the cluster makes the keys, a row that is not there can't be put.
-        var made = found.Definition.Key == TableKey.Revision
+        // Where the cluster makes the keys, a row that is not there can only be imported.
+        var made = found.Definition.Key == TableKey.Revision && !IsImport
             ? Condition.From(found.Name, key, Precondition.Exists)
             : null;
         return Propose(
@@ -60,4 +67,23 @@ internal sealed class RowPut(string table, byte[] key, JsonElement json, LeaseCh
 
     /// <inheritdoc/>
     public override string? FieldOf(Outcome.Failed failed) => Refusals.LeaseField(failed);
+
+    /// <summary>A key that the cluster may still make would lose its row to a later insert.</summary>
+    private Problem? CheckImportedKey(RequestContext request, Table found)
+    {
+        if (!IsImport || found.Definition.Key != TableKey.Revision)
+        {
+            return null;
+        }
+
+        var current = request.Node.Store.Applied.Revision;
+        var isPast = key.Length == RevisionDigits
+            && long.TryParse(key, NumberStyles.None, CultureInfo.InvariantCulture, out var revision)
+            && revision <= current;
+        return isPast ? null : new Problem(
+            ProblemCode.Conflict,
+            $"the keys of {found.Name} are revisions, and this one is none up to {current}, so a later insert could "
+            + "replace the row; nothing was done. Import the rows into a table whose keys are given",
+            "key");
+    }
 }

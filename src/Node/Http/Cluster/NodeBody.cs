@@ -49,7 +49,8 @@ internal sealed record PeerBody(
 internal sealed record HistoryBody(long OldestRevision, long Revision, DateTimeOffset? OldestAt);
 
 internal sealed record OwnCopyBody(int Incomplete, double CompareEveryMs, CopyPeerBody[] Peers,
-    [Described("On the leader: how each placed table stands.")] PlacedBody[] Placed);
+    [Described("On the leader: how each placed table stands.")] PlacedBody[] Placed,
+    [Described("The files in its data folder with rows that it has set aside.")] string[] LostFiles);
 
 internal sealed record PlacedBody(
     string Table, [Described("The partitions that move, or wait to.")] int Unsettled, bool Paused, string[] Warnings,

@@ -84,7 +84,13 @@ internal static class NodeView
     private static DateTimeOffset? TimeOf(long microseconds) =>
         microseconds > 0 ? DateTimeOffset.UnixEpoch.AddTicks(microseconds * TimeSpan.TicksPerMicrosecond) : null;
 
-    private static OwnCopyBody? ReadCopy(HttpServices api) => api.Leaderless is not { Tables.Leaderless.Count: > 0, Waiting: var waiting } node ? null : new(
+    private static OwnCopyBody? ReadCopy(HttpServices api) =>
+        api.Leaderless is { } node && (node.Tables.Leaderless.Count > 0 || node.LostFiles.Length > 0)
+            ? ReadCopy(api, node, node.Waiting)
+            : null;
+
+    private static OwnCopyBody ReadCopy(
+        HttpServices api, RaftCluster.Node.Leaderless.LeaderlessNode node, IReadOnlyDictionary<string, int> waiting) => new(
         node.Incomplete,
         api.Options.CompareEvery.TotalMilliseconds,
         [.. node.Compared.Select(
@@ -94,7 +100,8 @@ internal static class NodeView
             .Select(node.Placement.Report).OfType<RaftCluster.Node.Leaderless.PlacementReport>()
             .Select(one => new PlacedBody(
                 one.Table.Name, one.Moving + one.Waiting, one.IsPaused, [.. one.Warnings],
-                one.CountUnavailable(Heard(api))))]);
+                one.CountUnavailable(Heard(api))))],
+        node.LostFiles);
 
     /// <summary>This node, and the members that answered it within five election timeouts.</summary>
     private static HashSet<string> Heard(HttpServices api) =>

@@ -36,14 +36,17 @@ internal static class CopiedRow
     {
         RowOptions options = default;
         long? ttl = null;
+        var isImport = false;
         var problem = CopyOptions.OfWrite(call, table, CopyParameters.TakeN(call), out options)
             ?? CopyParameters.RefuseLease(call)
+            ?? (key is null ? null : call.Query.TakeSwitch("import", out isImport))
             ?? CopyParameters.ReadTtl(call, out ttl)
             ?? call.Query.RefuseRest("ttl");
         JsonRequest? request = null;
         if (problem is null)
         {
-            (problem, request) = await JsonRequest.ReadAsync(call, call.Api.Options.MaxValue, JsonRequest.Types);
+            (problem, request) = await JsonRequest.ReadAsync(
+                call, RowLimits.OfJsonBody(call, isImport), JsonRequest.Types);
             problem ??= RequestBody.TakeRoomForDefaults(call, table);
         }
 
@@ -57,7 +60,7 @@ internal static class CopiedRow
             await (problem is not null
                 ? call.RefuseAsync(problem)
                 : CopyRowRequests.PutAsync(
-                    call, table, key, request!.Json, ttl, CopyParameters.RepetitionOf(call), options));
+                    call, table, key, request!.Json, ttl, CopyParameters.RepetitionOf(call), options, isImport));
         }
     }
 

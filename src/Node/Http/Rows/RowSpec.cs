@@ -32,6 +32,12 @@ internal static class RowSpec
         + $"there is no such lease; 409 lease-full when it has {LeaseRecord.MaximumRows:N0} rows already.")
         .Causing(LeaseAbsent, LeaseFull);
 
+    private static readonly Parameter _import = InQuery(
+        "import",
+        Bool,
+        "The row comes from an export. It may have up to 5 MiB, whatever --max-value is, and in a table whose keys "
+        + "are revisions it may have a past revision as its key.");
+
     private static readonly Parameter _tableTtl =
         _ttl with
         {
@@ -73,7 +79,7 @@ internal static class RowSpec
 
     public static EndpointSpec Put() => new("putRow", "Writes one value.")
     {
-        Parameters = [_key, .. RequestHeaders.Conditions, .. RequestHeaders.OfWrites, _ttl, _onLease],
+        Parameters = [_key, .. RequestHeaders.Conditions, .. RequestHeaders.OfWrites, _ttl, _onLease, _import],
         Body = Body.Of(Any, "*/*") with
         {
             IsOptional = true,
@@ -146,7 +152,7 @@ internal static class RowSpec
         Parameters =
         [
             CommonSpec.TableName, _key, .. RequestHeaders.Conditions, .. RequestHeaders.OfWrites, _tableTtl, _onLease, RequestHeaders.W,
-            RequestHeaders.Sloppy, RequestHeaders.Resolve, RequestHeaders.Site, CommonSpec.N,
+            RequestHeaders.Sloppy, RequestHeaders.Resolve, RequestHeaders.Site, CommonSpec.N, _import,
         ],
         Body = Body.Json(AnyObject),
         Responses =

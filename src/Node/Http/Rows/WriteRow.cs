@@ -16,10 +16,13 @@ internal static class WriteRow
         var problem = TablePath.ReadForWriting(call, out var table);
         byte[] key = [];
         LeaseChoice lease = default;
-        problem ??= Routes.ReadKey(call, out key) ?? ReadLease(call, out lease);
+        var isImport = false;
+        problem ??= Routes.ReadKey(call, out key)
+            ?? call.Query.TakeSwitch("import", out isImport)
+            ?? ReadLease(call, out lease);
         return problem is not null ? call.RefuseAsync(problem)
-            : TableNames.HasObjects(table) ? PutJsonAsync(call, table, key, lease)
-            : PutValueAsync(call, table, key, lease);
+            : TableNames.HasObjects(table) ? PutJsonAsync(call, table, key, lease, isImport)
+            : PutValueAsync(call, table, key, lease, isImport);
     }
 
     /// <summary>Makes a row and its key: the body is its value.</summary>
@@ -71,9 +74,9 @@ internal static class WriteRow
         return WritePath.RunAsync(call, TableRowDelete.Of(table, key, call.Options.When), body: default);
     }
 
-    private static async ValueTask PutValueAsync(Call call, string table, byte[] key, LeaseChoice lease)
+    private static async ValueTask PutValueAsync(Call call, string table, byte[] key, LeaseChoice lease, bool isImport)
     {
-        var (problem, value) = await ReadValueAsync(call);
+        var (problem, value) = await ReadValueAsync(call, isImport);
         if (problem is not null)
         {
             await call.RefuseAsync(problem);
@@ -104,7 +107,7 @@ internal static class WriteRow
 
     private static async ValueTask PostValueAsync(Call call, string table, LeaseChoice lease)
     {
-        var (problem, value) = await ReadValueAsync(call);
+        var (problem, value) = await ReadValueAsync(call, isImport: false);
         if (problem is not null)
         {
             await call.RefuseAsync(problem);
@@ -116,14 +119,16 @@ internal static class WriteRow
         await WritePath.RunAsync(call, new ValuePost(table, body, call.Request.ContentType, lease), body);
     }
 
-    private static async ValueTask PutJsonAsync(Call call, string table, byte[] key, LeaseChoice lease)
+    private static async ValueTask PutJsonAsync(Call call, string table, byte[] key, LeaseChoice lease, bool isImport)
     {
-        var (problem, request) = await JsonRequest.ReadAsync(call, call.Api.Options.MaxValue, JsonRequest.Types);
+        var (problem, request) = await JsonRequest.ReadAsync(
+            call, RowLimits.OfJsonBody(call, isImport), JsonRequest.Types);
         using (request)
         {
             await (problem is not null
                 ? call.RefuseAsync(problem)
-                : WritePath.RunAsync(call, new RowPut(table, key, request!.Json, lease), request.Body));
+                : WritePath.RunAsync(
+                    call, new RowPut(table, key, request!.Json, lease) { IsImport = isImport }, request.Body));
         }
     }
 
@@ -138,10 +143,10 @@ internal static class WriteRow
         }
     }
 
-    private static ValueTask<(Problem? Problem, ReadOnlySequence<byte> Body)> ReadValueAsync(Call call) =>
+    private static ValueTask<(Problem? Problem, ReadOnlySequence<byte> Body)> ReadValueAsync(Call call, bool isImport) =>
         call.Request.ContentType is { Length: > 0 } type && MediaTypes.Check(type) is { } wrong
             ? new((Problem.Malformed("Content-Type", $"Content-Type {wrong}"), default))
-            : RequestBody.ReadAsync(call, call.Api.Options.MaxValue);
+            : RequestBody.ReadAsync(call, RowLimits.OfValue(call, isImport));
 
     private static Problem? RefuseTtl(Call call) => !call.Query.Has("ttl") ? null : Problem.Malformed(
         "ttl",

@@ -60,6 +60,7 @@ internal sealed class Layouts(string node, PlacementRows rows, OwnCopy own)
             if (!encoded.IsEmpty && !encoded.SequenceEqual(known?.Encoded)
                 && TableLayout.Read(encoded) is var told && told.Version > (known?.Layout.Version ?? 0))
             {
+                own.Attempts.MoveHorizon();
                 _known[table] = new Known(told, encoded.ToArray());
             }
         }

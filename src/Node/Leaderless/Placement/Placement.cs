@@ -185,7 +185,7 @@ internal sealed class Placement(CopyParts parts, DiskSurvey disks, PlacedSurvey 
 
     /// <summary>
     /// Makes the holders that answer the only ones of each partition that has lost its majority. A partition without
-    /// any begins empty. Disks that return bring their rows as strays.
+    /// any begins empty. The other holders are given up, and set their rows aside if they return.
     /// </summary>
     /// <returns>Whether that is committed.</returns>
     public async Task<bool> AcceptLossAsync(Table table, CancellationToken stop)
@@ -196,18 +196,41 @@ internal sealed class Placement(CopyParts parts, DiskSurvey disks, PlacedSurvey 
         await disks.RefreshAsync(isUrgent: true).WaitAsync(stop).ConfigureAwait(false);
         var living = disks.Candidates(disks.Update(Settings)).Where(member => disks.Answers(member.Disk)).ToList();
         answering.UnionWith(living.Select(member => member.Disk));
-        return living.Count > 0 && await ChangeAsync(table, (known, step) => known with
+        List<AcceptedLoss> losses = [];
+        if (living.Count == 0 || !await ChangeAsync(table, GiveUp, stop).ConfigureAwait(false))
         {
-            Partitions = [.. known.Partitions.Select((layout, at) =>
+            return false;
+        }
+
+        if (losses.Count > 0)
+        {
+            parts.Gossip.ExpectReturningRows(losses);
+            await parts.Gossip.KeepAsync().ConfigureAwait(false);
+            LossWarnings.Accepted(parts.Logger, table.Name);
+        }
+
+        return true;
+
+        TableLayout GiveUp(TableLayout known, long step)
+        {
+            var nodes = known.Partitions.Where(IsLost).SelectMany(layout => layout.All).Except(answering)
+                .Select(disk => disk.Node).Distinct();
+            losses = [.. nodes.Select(node => AcceptedLoss.Of(
+                table.Created, node, answering.FirstOrDefault(disk => disk.Node == node).Id, step))];
+            return known with
             {
-                ImmutableArray<Disk> left = [.. layout.Holders.Where(answering.Contains)];
-                var heir = living.MaxBy(
-                    member => (member.Takes && member.Weight > 0, Planner.Rank(at, member.Disk.Node)));
-                return left.Length > layout.Holders.Length / 2
-                    ? layout
-                    : new(step, left.IsEmpty ? [heir.Disk] : left, []);
-            })],
-        }, stop).ConfigureAwait(false);
+                Partitions = [.. known.Partitions.Select((layout, at) => IsLost(layout) ? Rest(layout, at, step) : layout)],
+            };
+        }
+
+        bool IsLost(Layout layout) => layout.Holders.Count(answering.Contains) <= layout.Holders.Length / 2;
+
+        Layout Rest(Layout layout, int number, long step)
+        {
+            ImmutableArray<Disk> left = [.. layout.Holders.Where(answering.Contains)];
+            var heir = living.MaxBy(member => (member.Takes && member.Weight > 0, Planner.Rank(number, member.Disk.Node)));
+            return new Layout(step, left.IsEmpty ? [heir.Disk] : left, []);
+        }
     }
 
     /// <summary>Why the tables that wait for rows can't take those of a backup; null when they can.</summary>

@@ -30,6 +30,18 @@ internal sealed class PlacementLog(IConsensus consensus) : IPlacementLog
     /// <inheritdoc/>
     public ValueTask<Proposal> ProposeAsync(ReadOnlyMemory<byte> transaction, CancellationToken cancellation) =>
         consensus.ProposeAsync(transaction, Durability.Quorum, cancellation);
+
+    /// <inheritdoc cref="LeaderlessOptions.CatchUp"/>
+    public async Task<bool> CatchUpAsync(CancellationToken cancellation)
+    {
+        if (await consensus.ConfirmLeadershipAsync(cancellation).ConfigureAwait(false) is not { } read)
+        {
+            return false;
+        }
+
+        await consensus.WaitForAppliedAsync(read.Index, cancellation).ConfigureAwait(false);
+        return true;
+    }
 }
 
 /// <summary>

@@ -41,7 +41,8 @@ internal sealed class Strays(CopyParts parts)
         foreach (var partition in parts.Tables.Placed.SelectMany(Partitions.Of))
         {
             var (writes, holders) = (copy.WritesIn(partition), parts.HoldersOf(partition));
-            if (holders.Own >= 0 || holders.Nodes.IsEmpty || _empty.GetValueOrDefault(partition, -1) == writes)
+            if (holders.Own >= 0 || holders.Nodes.IsEmpty || _empty.GetValueOrDefault(partition, -1) == writes
+                || parts.GivenUp.Blocks(CopyKey.TableOf(partition)))
             {
                 continue;
             }
@@ -140,10 +141,14 @@ internal sealed class Strays(CopyParts parts)
             return true;
         }
 #endif
+        var losses = parts.Gossip.Facts.Losses;
         var reads = rows.Select(row => CopyRequest.Read(row.Place, row.Record));
         var theirs = await parts.Peers.AskAllAsync(holders.Nodes[at], reads, stop, keepsRecords: false)
             .ConfigureAwait(false);
-        if (theirs is null || !Array.TrueForAll(theirs, answer => holders.IsFrom(at, answer)))
+
+        // These answers may be the first to say that the disk was given up.
+        if (theirs is null || !Array.TrueForAll(theirs, answer => holders.IsFrom(at, answer))
+            || parts.GivenUp.BlocksAny || !losses.Equals(parts.Gossip.Facts.Losses))
         {
             return false;
         }

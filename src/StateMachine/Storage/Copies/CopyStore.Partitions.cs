@@ -16,40 +16,72 @@ public sealed partial class CopyStore
     /// <param name="most">The most records.</param>
     /// <param name="mostBytes">It ends behind the record with which places and records have so many bytes.</param>
     /// <param name="descending">Whether to begin at the end.</param>
+    /// <param name="gaps">Saves seeks, and is told what this read finds out.</param>
     public IReadOnlyList<KeptRow> ReadByKey(
-        (byte[] From, byte[] To)[] ranges, int most, long mostBytes, bool descending)
+        (byte[] From, byte[] To)[] ranges, int most, long mostBytes, bool descending, IKeyGaps gaps)
     {
         var read = new List<KeptRow>();
-        var standing = new PriorityQueue<int, byte[]>(descending ? _descending : _ascending);
+
+        // Each partition stands at its next record, or at a bound of it that no seek has confirmed yet.
+        var standing = new PriorityQueue<(int At, bool IsBound), byte[]>(descending ? _descending : _ascending);
+        var left = ranges.ToArray();
         Enter();
         try
         {
             // A walk holds a block of each file, with whole records. So one walk serves all partitions.
             using var walk = new CopyWalk(_folder, _rocks.Handle, _rocks.Families[Rows], from: [0], to: [0]);
-            for (var at = 0; at < ranges.Length; at++)
+            var last = -1;
+            for (var at = 0; at < left.Length; at++)
             {
-                walk.Bound(ranges[at].From, ranges[at].To);
-                if (walk.Begin(descending))
+                if (gaps.Narrow(left[at].From, left[at].To, descending) is not { } rest)
                 {
-                    standing.Enqueue(at, walk.Key.ToArray());
+                    Stand(at, Seek(at));
+                }
+                else if (rest.From.AsSpan().SequenceCompareTo(rest.To) < 0)
+                {
+                    left[at] = rest;
+                    standing.Enqueue((at, IsBound: true), descending ? rest.To : rest.From);
                 }
             }
 
-            var last = -1;
-            while (read.Count < most && mostBytes > 0 && standing.TryDequeue(out var at, out var place))
+            while (read.Count < most && mostBytes > 0 && standing.TryDequeue(out var next, out var place))
             {
-                if (at != last)
+                var at = next.At;
+                if (next.IsBound)
                 {
-                    walk.Bound(descending ? ranges[at].From : place, descending ? [.. place, 0] : ranges[at].To);
-                    Invariant.Holds(walk.Begin(descending), "a walk finds a record again");
-                    last = at;
+                    Stand(at, Seek(at));
+                    continue;
                 }
 
+                left[at] = descending ? (left[at].From, [.. place, 0]) : (place, left[at].To);
+                Invariant.Holds(at == last || Seek(at), "a walk finds a record again");
                 read.Add(new KeptRow(place, Copy(walk.Value)));
                 mostBytes -= place.Length + read[^1].Record.Length;
-                if (walk.Move(descending))
+                left[at] = descending ? (left[at].From, place) : ([.. place, 0], left[at].To);
+                Stand(at, walk.Move(descending));
+            }
+
+            foreach (var ((at, _), place) in standing.UnorderedItems.Where(one => !one.Element.IsBound))
+            {
+                gaps.Add(descending ? [.. place, 0] : left[at].From, descending ? left[at].To : place);
+            }
+
+            bool Seek(int at)
+            {
+                last = at;
+                walk.Bound(left[at].From, left[at].To);
+                return walk.Begin(descending);
+            }
+
+            void Stand(int at, bool hasRecord)
+            {
+                if (hasRecord)
                 {
-                    standing.Enqueue(at, walk.Key.ToArray());
+                    standing.Enqueue((at, IsBound: false), walk.Key.ToArray());
+                }
+                else
+                {
+                    gaps.Add(left[at].From, left[at].To);
                 }
             }
         }

@@ -86,7 +86,8 @@ export function rowWriter(view) {
           ? change('PUT', rowPath(table, newRowKey()) + query, { ...headers, ...copies.headers(null) }, mine)
           : change('POST', rowsPath(table) + query, headers, mine);
       }
-      const now = await fetchRow(path(), signal, isCopied ? copies.readHeaders() : {});
+      let revision = seen?.revision;
+      const now = await fetchRow(path(), signal, isCopied ? copies.readHeaders() : {}, deleted => (revision = deleted));
       if (now?.hasConflicts && !isNew) {
         return tell(conflictNotice(table, view.key()));
       }
@@ -94,7 +95,7 @@ export function rowWriter(view) {
         return tell(overtaken(mine, seen, now));
       }
       const condition = seen ? { 'If-Match': seen.tag } : { 'If-None-Match': '*' };
-      Object.assign(headers, isCopied ? copies.headers(seen?.context, seen?.revision) : condition);
+      Object.assign(headers, isCopied ? copies.headers(seen?.context, revision) : condition);
       if (mine === null) {
         return change('DELETE', path(), headers, null, seen);
       }

@@ -23,8 +23,13 @@ export async function storedOf(answer, signal) {
 }
 
 /** A row at this moment; null when there is none. */
-export async function fetchRow(path, signal, headers = {}) {
-  const answer = await send('GET', path, { signal, headers }).catch(absent);
+export async function fetchRow(path, signal, headers = {}, onAbsent = null) {
+  const answer = await send('GET', path, { signal, headers }).catch(failure => {
+    absent(failure);
+    // Without a leader, a missing row has the revision of its tombstone.
+    onAbsent?.(failure.headers.get('ETag')?.replaceAll('"', '') ?? 0);
+    return null;
+  });
   return answer && storedOf(answer, signal);
 }
 

@@ -1,0 +1,120 @@
+using RaftCluster.Client;
+
+namespace RaftCluster.Cli;
+
+/// <summary>Writes single rows of an import, each by the request that takes it.</summary>
+internal sealed class RowImport(CommandContext context, RaftClusterClient client, ImportPlan plan)
+{
+    /// <summary>Nodes take addresses of up to 16 KiB, and a byte of a key has up to three characters there.</summary>
+    private const int MaxAddressLength = 15 << 10;
+
+    private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(200);
+
+    private readonly Lazy<Task<TableDefinition?>> _table = new(
+        () => client.Tables.GetAsync(plan.Table!, cancellation: context.Cancellation));
+
+    /// <summary>Writes a row. A listed one may be longer than a new one, or have a key that its table has made.</summary>
+    internal async Task<PutResult> PutAsync(string key, ImportedRow row, Func<bool> isStopped)
+    {
+        var left = plan.TimeToLiveOf(row);
+        var mustStay = left is null && (row.IsListed || row.IsLeased) && plan.HasColumns
+            && (await _table.Value)?.Leaderless?.TimeToLive is not null;
+        var options = new WriteOptions
+        {
+            When = plan.KeepsExisting ? Precondition.Absent : Precondition.None,
+            ContentType = row.ContentType,
+            TimeToLive = mustStay ? Timeout.InfiniteTimeSpan : left,
+        };
+        try
+        {
+            return await SendAsync(key, row, options, isStopped);
+        }
+        catch (RaftClusterException refused)
+            when (row.IsListed && refused is { Code: "too-large" or "absent", Outcome: Outcome.NotApplied })
+        {
+            try
+            {
+                return await SendAsync(key, row, options with { IsImport = true }, isStopped);
+            }
+            catch (RaftClusterException older) when (older.Problem is { Code: "malformed", Field: "import" })
+            {
+                throw refused;
+            }
+        }
+    }
+
+    private Task<PutResult> SendAsync(string key, ImportedRow row, WriteOptions options, Func<bool> isStopped)
+    {
+        if (plan.HasColumns)
+        {
+            return PutInTableAsync(key, row, options, isStopped);
+        }
+
+        var fitsAddress = !key.Contains('\0', StringComparison.Ordinal)
+            && (key.Length <= MaxAddressLength / 9 || 3 * KeyText.ToBytes(key).Length <= MaxAddressLength);
+        return fitsAddress
+            ? client.PutAsync(key, row.Value, options, context.Cancellation)
+            : PutInTransactionAsync(key, row, options);
+    }
+
+    /// <summary>etcd's clients write keys that no address can carry.</summary>
+    private async Task<PutResult> PutInTransactionAsync(string key, ImportedRow row, WriteOptions options)
+    {
+        var address = RowAddress.Kv(key);
+        var put = address.Put(row.Value, options with { When = Precondition.None });
+        var result = await client.Transaction().If(plan.KeepsExisting ? [address.Absent()] : []).Then(put)
+            .CommitAsync(cancellation: context.Cancellation);
+        return result.Succeeded
+            ? new PutResult.Written(result.Revision, result.Of(put).Version, Created: false)
+            : new PutResult.Refused(CurrentRevision: null);
+    }
+
+    /// <summary>Writes a row of a table, and again while too few copies confirm it and the timeout lasts.</summary>
+    /// <remarks>The node rejects a repeat that could replace the write of another client.</remarks>
+    private async Task<PutResult> PutInTableAsync(string key, ImportedRow row, WriteOptions options, Func<bool> isStopped)
+    {
+        var (rows, time) = (client.Table(plan.Table!), context.Terminal.Time);
+        var began = time.GetTimestamp();
+        OutcomeUnknownException? open = null;
+        while (true)
+        {
+            try
+            {
+                return await rows.PutAsync(key, row.Value, options, context.Cancellation);
+            }
+            catch (OutcomeUnknownException unknown) when (unknown.Code is "copies-timeout")
+            {
+                open = unknown;
+            }
+            catch (RaftClusterException) when (open is not null)
+            {
+                // That the repeat failed says nothing of the attempt before it.
+                throw open;
+            }
+
+            var isSafe = await IsRepeatSafeAsync();
+            var left = context.Timeout - time.GetElapsedTime(began) - _pause;
+            if (!isSafe || left < _pause || isStopped())
+            {
+                throw open;
+            }
+
+            await Task.Delay(_pause, time, context.Cancellation);
+            options = options with { Patience = left, RepeatsAfter = time.GetElapsedTime(began) };
+        }
+    }
+
+    /// <summary>A put that reaches few copies adds its difference to a sum, and so may count twice.</summary>
+    private async Task<bool> IsRepeatSafeAsync()
+    {
+        try
+        {
+            return await _table.Value is { } table
+                && !(table.Columns ?? []).Any(static column => column.Merge == ColumnMerge.Sum);
+        }
+        catch (RaftClusterException)
+        {
+            return false;
+        }
+    }
+}

@@ -1,0 +1,79 @@
+using System.Collections.Concurrent;
+using System.Runtime.InteropServices;
+
+namespace RaftCluster.Node.Leaderless;
+
+/// <summary>
+/// The tables in which this node has acknowledged writes that no majority took. Their drop may be older than those
+/// writes, so the node saves them when it learns of it. For any thread.
+/// </summary>
+internal sealed partial class IsolatedWrites(OwnCopy own, ILogger logger)
+{
+    private readonly Lazy<ConcurrentDictionary<long, long>> _since = new(() => Load(own.Open()));
+    private volatile bool _isChanged;
+
+    /// <summary>Notes a write that too few replicas took.</summary>
+    /// <param name="table">The revision that made its table.</param>
+    /// <param name="time">A time that is not after its stamp.</param>
+    public void Add(long table, long time)
+    {
+        if (!_since.Value.TryGetValue(table, out var since) || time < since)
+        {
+            _since.Value.AddOrUpdate(table, time, (_, known) => Math.Min(known, time));
+            _isChanged = true;
+        }
+    }
+
+    /// <summary>Notes that a majority still had a table at a time, so that earlier writes preceded its drop.</summary>
+    public void Confirm(long table, long time)
+    {
+        if (_since.Value.TryGetValue(table, out var since) && since < time && _since.Value.TryRemove(table, out _))
+        {
+            _isChanged = true;
+        }
+    }
+
+    /// <summary>Saves those writes of a table that is gone.</summary>
+    public void SaveDropped(long table)
+    {
+        if (!_since.Value.TryRemove(table, out var since))
+        {
+            return;
+        }
+
+        _isChanged = true;
+        var reason = $"the table without a leader of revision {table} was dropped while this node acknowledged writes "
+            + "to it that no majority took";
+        try
+        {
+            own.Lost.Save(own.Open(), table, LostRows.RangesOf(table), reason, since);
+        }
+        catch (IOException failed)
+        {
+            // A drop is how a low disk gets room, so it must not wait for any.
+            LogUnsaved(logger, reason, failed.Message);
+        }
+    }
+
+    /// <summary>Writes them to the folder.</summary>
+    public Task KeepAsync()
+    {
+        if (!_isChanged)
+        {
+            return Task.CompletedTask;
+        }
+
+        _isChanged = false;
+        long[] pairs = [.. _since.Value.SelectMany(table => new[] { table.Key, table.Value })];
+        return own.Open().NoteAsync(FolderNotes.Isolated, MemoryMarshal.AsBytes(pairs.AsSpan()).ToArray());
+    }
+
+    private static ConcurrentDictionary<long, long> Load(LocalCopy copy)
+    {
+        var pairs = MemoryMarshal.Cast<byte, long>(copy.FindNote(FolderNotes.Isolated)).ToArray();
+        return new(pairs.Chunk(2).Select(pair => KeyValuePair.Create(pair[0], pair[1])));
+    }
+
+    [LoggerMessage(1925, LogLevel.Error, "{Reason}. They are lost, because they can't be saved: {Failure}")]
+    private static partial void LogUnsaved(ILogger logger, string reason, string failure);
+}

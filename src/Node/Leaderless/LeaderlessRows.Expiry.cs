@@ -1,0 +1,64 @@
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine.Copies;
+
+namespace RaftCluster.Node.Leaderless;
+
+/// <content>Moving a row's expiry.</content>
+internal sealed partial class LeaderlessRows
+{
+    /// <summary>Gives a row another expiry, and writes no value.</summary>
+    /// <param name="table">Its table.</param>
+    /// <param name="key">Its key.</param>
+    /// <param name="ttlMs">How long it is to be there from now on; 0 for ever.</param>
+    /// <param name="options">The copies that it must reach.</param>
+    /// <param name="repetition">What the client knows of earlier attempts; null when it says nothing.</param>
+    /// <param name="cancellation">Ends the wait.</param>
+    public async ValueTask<RowOutcome> MoveExpiryAsync(
+        Table table, byte[] key, long ttlMs, RowOptions options, Repetition? repetition,
+        CancellationToken cancellation)
+    {
+        var arrivedAt = parts.Time.GetTimestamp();
+        var (place, copy) =
+            (Partitions.PlaceOf(table, key), await parts.OpenAsync(table, cancellation).ConfigureAwait(false));
+        if ((parts.Check(table, options)
+            ?? (parts.Options.IsDiskLow() ? new RowOutcome.DiskLow() : null)) is { } wrong)
+        {
+            return parts.Measures.Count(wrong);
+        }
+
+        options = options.In(table);
+        repetition = await _repeats.RunAsync(place, repetition, options, arrivedAt, cancellation).ConfigureAwait(false);
+        using var share = new RecordReservation(parts.Memory, table.Definition.Conflicts, copy.LengthOf(place));
+        if (await GatherAsync(copy, place, options, isWrite: true, share, cancellation).ConfigureAwait(false)
+            is not { } gathered)
+        {
+            return parts.Measures.Count(new RowOutcome.Busy());
+        }
+
+        var (row, now) = (parts.Measures.Read(gathered.Merged), parts.Clock.Now);
+        if ((parts.RefuseDropped(table) ?? RefuseSuperseded(gathered, options) ?? TooFewToWrite(gathered, options))
+            is { } refusal)
+        {
+            return parts.Measures.Count(refusal);
+        }
+
+        if (row is null || ShownRow.Live(row, now).Count == 0)
+        {
+            var missing = row is null ? (RowOutcome)new RowOutcome.Unreadable() : new RowOutcome.Absent();
+            return parts.Measures.Count(
+                await RepairAsync(copy, place, gathered, cancellation).ConfigureAwait(false) ?? missing);
+        }
+
+        if (repetition?.MayBeOvertaken(row, gathered.Merged.Span, parts.Clock, parts.Gossip.Facts.Floor) == true)
+        {
+            return parts.Measures.Count(RefuseRepeat(table.Definition, repetition, row));
+        }
+
+        var record = ExpiryMove.Make(table.Definition.Conflicts, row, ttlMs, parts.Clock, now);
+        var (unconfirmed, copies, isEnough) = await SpreadAsync(table, place, record, gathered, options, cancellation)
+            .ConfigureAwait(false);
+        var moved = ShownRow.Live(CopyRecord.Read(record), now)[0];
+        return parts.Measures.Count(
+            unconfirmed ?? new RowOutcome.Written(moved, copies, isEnough, Context: null) { IsMove = true });
+    }
+}

@@ -1,0 +1,17 @@
+namespace RaftCluster.Node.Leaderless;
+
+/// <summary>What a node logs when an operator's command may lose writes, or show deleted rows.</summary>
+internal static partial class LossWarnings
+{
+    /// <summary>A table goes on without a majority of its disks.</summary>
+    [LoggerMessage(1927, LogLevel.Warning,
+        "{Table} goes on without lost disks: writes that only those had are gone, and rows whose deletes only those "
+        + "had are back. A disk that returns sets its rows aside")]
+    public static partial void Accepted(ILogger logger, string table);
+
+    /// <summary>A voter loses its vote while it is out of reach.</summary>
+    [LoggerMessage(1928, LogLevel.Warning,
+        "{Node} loses its vote while it is out of reach. Until it hears of that, it may show old rows of the tables "
+        + "without a leader with r=1, and acknowledge writes with w=1 that a removal loses: stop it")]
+    public static partial void SilentVoter(ILogger logger, string node);
+}

@@ -1,0 +1,40 @@
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Leaderless;
+
+/// <summary>
+/// Finds the tables that a recovery has lost in a folder that 0.3.0 ran afterwards. That version kept them, and noted
+/// no fork. A table that the folder had at the start was committed before, so a log that is current has reached its
+/// revision, unless the table is lost.
+/// </summary>
+internal sealed class LostTables(CopyParts parts, IStateMachine store)
+{
+    private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(5);
+
+    private volatile bool _isDone;
+
+    /// <summary>Whether the folder may have such tables.</summary>
+    public bool IsDue => !_isDone && parts.Options is { Epoch: > 1, CatchUp: not null } && Ahead.Any();
+
+    private IEnumerable<long> Ahead => parts.Own.TablesAtStart
+        .Where(table => table > store.Applied.Revision && parts.Own.Open().Tables.Has(table));
+
+    /// <summary>Saves their rows and drops them, before a new table gets one of their revisions.</summary>
+    public async Task RunAsync(CancellationToken stop)
+    {
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        limit.CancelAfter(_timeout);
+        if (!await parts.Options.CatchUp!(limit.Token).ConfigureAwait(false))
+        {
+            return;
+        }
+
+        foreach (var table in Ahead)
+        {
+            await parts.Own.DropLostAsync(table).ConfigureAwait(false);
+            parts.Layouts.Reset();
+        }
+
+        _isDone = true;
+    }
+}
