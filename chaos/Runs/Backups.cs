@@ -4,6 +4,7 @@ using System.Text.Json;
 using RaftCluster.Chaos.Cluster;
 using RaftCluster.Chaos.Faults;
 using RaftCluster.Chaos.History;
+using RaftCluster.Chaos.Leaderless;
 using RaftCluster.Chaos.Workloads;
 
 namespace RaftCluster.Chaos.Runs;
@@ -199,6 +200,12 @@ internal sealed class Backups(FaultContext context, Random chance)
                 Consistency = Consistency.Local,
                 Rows = [.. rows.Select(row => prefix == LedgerClient.FillerPrefix ? row with { Value = LedgerClient.Short(row.Value) } : row)],
             });
+        }
+
+        // A recovered node has only its own partitions, so CopyRecovery checks that case with the other folders.
+        if (command[0] == "backup")
+        {
+            await RestoredRows.CheckAsync(context, save, target => GetAsync(connection, target));
         }
 
         await CheckFenceAsync(connection, save);

@@ -9,7 +9,8 @@ namespace RaftCluster.Tests.Cli;
 public sealed class RoundTripTests
 {
     private const int MaxValue = 2000;
-    private const string Columns = """{"name":"a","type":"any","nullable":true},{"name":"b","type":"any","nullable":true}""";
+    private const string Columns =
+        """{"name":"a","type":"any","nullable":true},{"name":"b","type":"any","nullable":true}""";
     private const string Merged = """,{"name":"n","type":"number","merge":"sum","default":0}""";
     private const string Patch = "Content-Type: application/merge-patch+json";
 
@@ -97,8 +98,9 @@ public sealed class RoundTripTests
         Assert.Contains("a table whose keys are given", import.Error, StringComparison.Ordinal);
     }
 
-    private static async Task DefineAsync(TestNode node, string name, string kind, string? columns) => await node.WriteAsync(
-        "PUT", $"/v1/tables/{name}", columns is null ? $"{{{kind}}}" : $"{{{kind},\"columns\":[{columns}]}}");
+    private static async Task DefineAsync(TestNode node, string name, string kind, string? columns) =>
+        await node.WriteAsync(
+            "PUT", $"/v1/tables/{name}", columns is null ? $"{{{kind}}}" : $"{{{kind},\"columns\":[{columns}]}}");
 
     /// <summary>A JSON value of up to three quarters of the limit.</summary>
     private static string Value(Random random)
@@ -118,9 +120,11 @@ public sealed class RoundTripTests
     /// <summary>Each row's key, value and whole hours left.</summary>
     private static (string Key, string Value, long? Hours)[] RowsOf(string export) =>
     [
-        .. export.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => JsonElement.Parse(line)).Select(row => (
-            row.GetProperty("key").GetString()!,
-            row.GetProperty("value").GetRawText(),
-            row.TryGetProperty("ttlMs", out var left) ? (long?)Math.Round(left.GetInt64() / 3_600_000.0) : null)),
+        .. export.Split('\n', StringSplitOptions.RemoveEmptyEntries)
+            .Select(line => JsonElement.Parse(line))
+            .Select(row => (
+                row.GetProperty("key").GetString()!,
+                row.GetProperty("value").GetRawText(),
+                row.TryGetProperty("ttlMs", out var left) ? (long?)Math.Round(left.GetInt64() / 3_600_000.0) : null)),
     ];
 }

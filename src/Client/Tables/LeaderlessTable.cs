@@ -140,7 +140,7 @@ public sealed record CopiesInfo(int Incomplete, double CompareEveryMs, IReadOnly
     /// <summary>On the leader: how each placed table stands. It is null from older nodes.</summary>
     public IReadOnlyList<PlacedInfo>? Placed { get; init; }
 
-    /// <summary>The files in the node's data folder with rows that it has set aside. It is null from older nodes.</summary>
+    /// <summary>The files in its data folder with rows that it has set aside; null from older nodes.</summary>
     public IReadOnlyList<string>? LostFiles { get; init; }
 }
 

@@ -133,7 +133,7 @@ internal sealed class LongValues(CacheTable table)
     }
 
     /// <summary>Removes the parts of a value that a short one has replaced unseen.</summary>
-    /// <remarks>A concurrent writer of a long value may lose its parts here, and its entry then reads as missing.</remarks>
+    /// <remarks>A concurrent writer of a long value may lose its parts here. Its entry then reads as missing.</remarks>
     /// <param name="key">The entry's key.</param>
     /// <param name="written">The time of the short value's write.</param>
     /// <param name="cancellationToken">Gives up.</param>

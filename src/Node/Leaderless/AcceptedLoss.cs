@@ -17,7 +17,8 @@ internal readonly record struct AcceptedLoss(long Id, long Table, string Node, u
         new(Random.Shared.NextInt64(), table, node, successor, layout);
 
     /// <summary>All of two lists, by id; the first list itself if the second adds nothing.</summary>
-    public static ImmutableArray<AcceptedLoss> Join(ImmutableArray<AcceptedLoss> one, ImmutableArray<AcceptedLoss> other) =>
+    public static ImmutableArray<AcceptedLoss> Join(
+        ImmutableArray<AcceptedLoss> one, ImmutableArray<AcceptedLoss> other) =>
         other.IsEmpty || other.All(one.Contains) ? one : [.. one.Union(other).OrderBy(loss => loss.Id)];
 
     /// <summary>Writes a list, as docs/formats/copies.md describes.</summary>
@@ -43,7 +44,8 @@ internal readonly record struct AcceptedLoss(long Id, long Table, string Node, u
         var losses = ImmutableArray.CreateBuilder<AcceptedLoss>();
         for (var left = reader.Int64(); left > 0; left--)
         {
-            losses.Add(new AcceptedLoss(reader.Int64(), reader.Int64(), reader.Text(), reader.UInt64(), reader.Int64()));
+            losses.Add(
+                new AcceptedLoss(reader.Int64(), reader.Int64(), reader.Text(), reader.UInt64(), reader.Int64()));
         }
 
         return losses.DrainToImmutable();

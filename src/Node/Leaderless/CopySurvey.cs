@@ -130,7 +130,7 @@ internal sealed class CopySurvey(
         return found;
     }
 
-    /// <summary>Gives up the disks that do not answer, unless the others have all that a majority acknowledged.</summary>
+    /// <summary>Gives up the silent disks, unless the others have all that a majority acknowledged.</summary>
     private async Task GiveUpSilentAsync(Table table, (string Node, Compared Result)[] results, CancellationToken stop)
     {
         var all = parts.Gossip.Holders;

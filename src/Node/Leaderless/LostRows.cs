@@ -15,7 +15,8 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
 
     /// <summary>The names of the files.</summary>
     public string[] Files => Directory.Exists(options.Data)
-        ? [.. Directory.GetFiles(options.Data, $"{Prefix}*").Select(path => Path.GetFileName(path)).Order(StringComparer.Ordinal)]
+        ? [.. new DirectoryInfo(options.Data).GetFiles($"{Prefix}*").Select(file => file.Name)
+            .Order(StringComparer.Ordinal)]
         : [];
 
     /// <summary>Writes the rows that are there into a new file, and logs that. No rows leave no file.</summary>

@@ -29,7 +29,8 @@ internal sealed class RepeatAnnouncement(CopyParts parts)
         var holders = parts.HoldersOf(partition);
         var quorum = options.QuorumOf(holders, isWrite: true).AtMostMajority;
         var waited = (long)parts.Time.GetElapsedTime(arrivedAt).TotalMilliseconds;
-        byte[] question = [.. attempt.Encode(), .. BitConverter.GetBytes(Math.Max(attempt.AgeMs, attempt.AgeMs + waited))];
+        var age = Math.Min(attempt.AgeMs, long.MaxValue - waited) + waited;
+        byte[] question = [.. attempt.Encode(), .. BitConverter.GetBytes(age)];
         var request = new CopyRequest(CopyQuestion.Repeat, place, 0, question);
 
         // With small quorums the node that gets an earlier attempt may ask nobody, so all holders are told.

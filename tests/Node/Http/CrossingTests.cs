@@ -213,6 +213,25 @@ public sealed class CrossingTests
     }
 
     [Fact]
+    public async Task Export_of_a_row_that_patches_have_grown_is_imported_at_another_site()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Shared, eu, us);
+        var half = new string('x', 600_000);
+        await eu.WriteAsync("PUT", $"{Rows}/a", $$"""{"a":"{{half}}"}""");
+        await eu.WriteAsync("PATCH", $"{Rows}/a", $$"""{"b":"{{half}}"}""", "Content-Type: application/json");
+        var list = new Prompt { Endpoints = eu.Self.Url.ToString() };
+        Assert.Equal(ExitCodes.Ok, await list.RunAsync("row", "list", "t", "--json"));
+        var import = new Prompt { Endpoints = us.Self.Url.ToString(), Input = list.Out };
+
+        Assert.Equal(ExitCodes.Ok, await import.RunAsync("import", "-", "--table", "t", "--prefix", "a", "--to", "b"));
+
+        await MeetAsync(eu, us);
+        Assert.Equal((await eu.GetAsync($"{Rows}/a")).Text, (await eu.GetAsync($"{Rows}/b")).Text);
+    }
+
+    [Fact]
     public async Task Imported_rows_and_a_range_delete_reach_the_other_site()
     {
         await using var eu = await StartAsync("eu");

@@ -14,6 +14,27 @@ public sealed class RowChangeTests
         {"name":"note","type":"string","nullable":true}]}
         """;
 
+    [Theory]
+    [InlineData("newest")]
+    [InlineData("record")]
+    [InlineData("merge")]
+    public async Task Put_that_a_browser_repeats_makes_no_deleted_row_again(string rule)
+    {
+        const string Path = "/v1/tables/pages/rows/k";
+        await using var node = await TestNode.LeaderAsync();
+        await node.SendAsync("PUT", "/v1/tables/pages", $$"""{"leaderless":{},"conflicts":"{{rule}}"}""");
+        for (var round = 0; round < 2; round++)
+        {
+            var read = (await node.GetAsync(Path))["ETag"]?.Trim('"') ?? "0";
+            var header = $"Idempotency-Repeat: maybe; revision={read}";
+            Assert.Equal(201, (await node.SendAsync("PUT", Path, "{}", header)).Status);
+            await node.SendAsync("DELETE", Path);
+
+            Assert.Equal("unknown", (await node.SendAsync("PUT", Path, "{}", header)).Outcome);
+            Assert.Equal(404, (await node.GetAsync(Path)).Status);
+        }
+    }
+
     [Fact]
     public async Task Steps_and_patches_change_only_what_they_name()
     {

@@ -94,7 +94,8 @@ public sealed class GivenUpDiskTests
         var node = copies[1];
         await node.PutAsync("kept", Row);
         var lost = node.Store.Applied.Revision + 5;
-        var version = new RowVersion(Stamp.At(1, 1), IsDelete: false, new CopyValue(1, 1, 0, "{}"u8.ToArray()).Encode());
+        var value = new CopyValue(1, 1, 0, "{}"u8.ToArray());
+        var version = new RowVersion(Stamp.At(1, 1), IsDelete: false, value.Encode());
         var copy = await node.Node.Own.OpenAsync(lost);
         await copy.ApplyAsync([new CopyWrite(CopyKey.Of(lost, "old"u8), _ => CopyRecord.Encode(version))]);
         await node.StopAsync();

@@ -36,13 +36,16 @@ public sealed class KeyGapsTests : IDisposable
                 continue;
             }
 
-            var (from, to, descending) = (random.Next(3) == 0 ? "" : Key(), random.Next(3) == 0 ? null : Key(), random.Next(2) == 0);
+            var from = random.Next(3) == 0 ? "" : Key();
+            var to = random.Next(3) == 0 ? null : Key();
+            var descending = random.Next(2) == 0;
             if (to is not null && string.CompareOrdinal(from, to) >= 0)
             {
                 continue;
             }
 
-            var inRange = _keys.Where(key => string.CompareOrdinal(key, from) >= 0 && string.CompareOrdinal(key, to ?? "~") < 0);
+            var inRange = _keys.Where(
+                key => string.CompareOrdinal(key, from) >= 0 && string.CompareOrdinal(key, to ?? "~") < 0);
             Assert.Equal((descending ? inRange.Reverse() : inRange).Take(3), Read(from, to, 3, descending, out _));
         }
 
@@ -69,7 +72,8 @@ public sealed class KeyGapsTests : IDisposable
         _folder.Dispose();
     }
 
-    private static byte[] Place(int number, string key) => CopyKey.Of(CopyKey.Partition(1, number), Encoding.UTF8.GetBytes(key));
+    private static byte[] Place(int number, string key) =>
+        CopyKey.Of(CopyKey.Partition(1, number), Encoding.UTF8.GetBytes(key));
 
     private void Toggle(string key)
     {
@@ -82,8 +86,8 @@ public sealed class KeyGapsTests : IDisposable
 
     private string[] Read(string from, string? to, int rows, bool descending, out int unknown)
     {
-        (byte[] From, byte[] To)[] ranges =
-            [.. Enumerable.Range(0, Count).Select(at => (Place(at, from), to is null ? Place(at + 1, "") : Place(at, to)))];
+        (byte[] From, byte[] To)[] ranges = [.. Enumerable.Range(0, Count).Select(
+            at => (Place(at, from), to is null ? Place(at + 1, "") : Place(at, to)))];
         var gaps = _gaps.For(ranges);
         unknown = ranges.Count(range => gaps.Narrow(range.From, range.To, descending) is null);
         return [.. _store.ReadByKey(ranges, rows, long.MaxValue, descending, gaps)

@@ -101,7 +101,7 @@ public sealed class PlacedMoveTests
         Assert.Equal(("1", null), (await cluster[1].ValueAsync(kept), await cluster[1].ValueAsync(lost)));
 
         cluster[2].IsAway = false;
-        await Eventually.HoldsAsync("the disk that returns sets its rows aside", () => cluster[2].Node.LostFiles is [_]);
+        await Eventually.HoldsAsync("it sets its rows aside", () => cluster[2].Node.LostFiles is [_]);
         await cluster.SettleAsync();
         Assert.Null(await cluster[1].ValueAsync(lost));
     }

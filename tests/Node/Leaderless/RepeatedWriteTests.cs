@@ -114,7 +114,8 @@ public sealed class RepeatedWriteTests
     {
         await using var copies = TestCopies.Start(1);
         await AttemptAsync(copies[1], Mine, ageMs: 1);
-        await Eventually.HoldsAsync("it is saved", () => copies[1].Node.Own.Open().FindNote(FolderNotes.Repeats).Length > 0);
+        await Eventually.HoldsAsync(
+            "it is saved", () => copies[1].Node.Own.Open().FindNote(FolderNotes.Repeats).Length > 0);
         await copies[1].StopAsync();
         copies[1].Begin();
 

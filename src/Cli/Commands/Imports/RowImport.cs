@@ -13,7 +13,7 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
     private readonly Lazy<Task<TableDefinition?>> _table = new(
         () => client.Tables.GetAsync(plan.Table!, cancellation: context.Cancellation));
 
-    /// <summary>Writes a row. A listed one may be longer than a new one, or have a key that its table has made.</summary>
+    /// <summary>Writes a row. A listed one may be too long for a plain put, or have a key that was made.</summary>
     internal async Task<PutResult> PutAsync(string key, ImportedRow row, Func<bool> isStopped)
     {
         var left = plan.TimeToLiveOf(row);
@@ -71,7 +71,8 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
 
     /// <summary>Writes a row of a table, and again while too few copies confirm it and the timeout lasts.</summary>
     /// <remarks>The node rejects a repeat that could replace the write of another client.</remarks>
-    private async Task<PutResult> PutInTableAsync(string key, ImportedRow row, WriteOptions options, Func<bool> isStopped)
+    private async Task<PutResult> PutInTableAsync(
+        string key, ImportedRow row, WriteOptions options, Func<bool> isStopped)
     {
         var (rows, time) = (client.Table(plan.Table!), context.Terminal.Time);
         var began = time.GetTimestamp();

@@ -20,7 +20,7 @@ internal static class RowLimits
     public static int OfValue(RequestContext request, bool isImport) =>
         isImport ? MaxImportedRow : request.Node.Options.MaxValue;
 
-    /// <summary>Refuses a row that is too long as it would be kept. An imported one is made as short as it can be.</summary>
+    /// <summary>Refuses a row that is too long as it would be kept. An imported one is shortened first.</summary>
     public static Problem? Check(RequestContext request, ref byte[] row, bool isImport)
     {
         if (!isImport)
@@ -35,6 +35,7 @@ internal static class RowLimits
 
         return row.Length <= MaxImportedRow
             ? null
-            : new Problem(ProblemCode.TooLarge, $"an imported row may have {MaxImportedRow} bytes, not {row.Length}", "body");
+            : new Problem(
+                ProblemCode.TooLarge, $"an imported row may have {MaxImportedRow} bytes, not {row.Length}", "body");
     }
 }

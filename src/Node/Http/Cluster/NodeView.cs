@@ -90,7 +90,8 @@ internal static class NodeView
             : null;
 
     private static OwnCopyBody ReadCopy(
-        HttpServices api, RaftCluster.Node.Leaderless.LeaderlessNode node, IReadOnlyDictionary<string, int> waiting) => new(
+        HttpServices api, RaftCluster.Node.Leaderless.LeaderlessNode node,
+        IReadOnlyDictionary<string, int> waiting) => new(
         node.Incomplete,
         api.Options.CompareEvery.TotalMilliseconds,
         [.. node.Compared.Select(

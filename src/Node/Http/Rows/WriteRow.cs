@@ -143,7 +143,8 @@ internal static class WriteRow
         }
     }
 
-    private static ValueTask<(Problem? Problem, ReadOnlySequence<byte> Body)> ReadValueAsync(Call call, bool isImport) =>
+    private static ValueTask<(Problem? Problem, ReadOnlySequence<byte> Body)> ReadValueAsync(
+        Call call, bool isImport) =>
         call.Request.ContentType is { Length: > 0 } type && MediaTypes.Check(type) is { } wrong
             ? new((Problem.Malformed("Content-Type", $"Content-Type {wrong}"), default))
             : RequestBody.ReadAsync(call, RowLimits.OfValue(call, isImport));

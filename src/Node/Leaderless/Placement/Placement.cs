@@ -217,10 +217,8 @@ internal sealed class Placement(CopyParts parts, DiskSurvey disks, PlacedSurvey 
                 .Select(disk => disk.Node).Distinct();
             losses = [.. nodes.Select(node => AcceptedLoss.Of(
                 table.Created, node, answering.FirstOrDefault(disk => disk.Node == node).Id, step))];
-            return known with
-            {
-                Partitions = [.. known.Partitions.Select((layout, at) => IsLost(layout) ? Rest(layout, at, step) : layout)],
-            };
+            var partitions = known.Partitions.Select((layout, at) => IsLost(layout) ? Rest(layout, at, step) : layout);
+            return known with { Partitions = [.. partitions] };
         }
 
         bool IsLost(Layout layout) => layout.Holders.Count(answering.Contains) <= layout.Holders.Length / 2;
@@ -228,7 +226,8 @@ internal sealed class Placement(CopyParts parts, DiskSurvey disks, PlacedSurvey 
         Layout Rest(Layout layout, int number, long step)
         {
             ImmutableArray<Disk> left = [.. layout.Holders.Where(answering.Contains)];
-            var heir = living.MaxBy(member => (member.Takes && member.Weight > 0, Planner.Rank(number, member.Disk.Node)));
+            var heir = living.MaxBy(
+                member => (member.Takes && member.Weight > 0, Planner.Rank(number, member.Disk.Node)));
             return new Layout(step, left.IsEmpty ? [heir.Disk] : left, []);
         }
     }

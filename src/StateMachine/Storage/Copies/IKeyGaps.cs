@@ -5,7 +5,7 @@ namespace RaftCluster.StateMachine.Storage.Copies;
 /// </summary>
 public interface IKeyGaps
 {
-    /// <summary>The rest of a range beyond a known gap at the end where a walk begins; null without such a gap.</summary>
+    /// <summary>The rest of a range beyond a known gap in which its walk begins; null without such a gap.</summary>
     (byte[] From, byte[] To)? Narrow(byte[] first, byte[] beyond, bool descending);
 
     /// <summary>Notes that a range of one partition has no record.</summary>
