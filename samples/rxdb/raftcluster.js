@@ -26,6 +26,7 @@ export function replicateRaftCluster({
   //   doc, assumed  what RxDB pushed, and the row that RxDB took for its base
   //   base          the row that the change was made to; the document's own, once the cluster has applied it
   //   isSent        the cluster has applied it, or may have
+  //   isInDoubt     its response was lost, and the cluster no longer knows whether it has applied it
   //   refusal       the cluster did not take it. RxDB can't be told so without losing the document
   const notes = openNotes('n', () => replication.internalReplicationState)
   const uploads = openUploads(cluster, openNotes('s', () => replication.internalReplicationState), {
@@ -37,12 +38,16 @@ export function replicateRaftCluster({
       }
       await notes.save()
     },
+    async onDoubt(ids) {
+      for (const id of ids.filter(notes.has)) notes.set(id, { ...notes.get(id), isInDoubt: true })
+      await notes.save()
+    },
   })
 
   // Notes and bases are only right while no upload is undecided. So writers take turns, and first finish the last one.
   let turn = Promise.resolve()
   function inTurn(work) {
-    const result = turn.then(notes.load).then(uploads.finish).then(work)
+    const result = turn.then(notes.load).then(() => uploads.finish()).then(work)
     turn = result.catch(() => {})
     return result
   }
@@ -167,9 +172,10 @@ export function replicateRaftCluster({
       // RxDB has the wrong base after a refusal, and after an upload whose response it never got.
       const note = notes.get(id)
       const isUnnoted = note?.isSent && deepEqual(note.assumed, assumed)
-      return { id, doc, assumed, base: note?.refusal || isUnnoted ? note.base : assumed, value: rowOf(doc) }
+      const base = note?.refusal || isUnnoted ? note.base : assumed
+      return { id, doc, assumed, base, value: rowOf(doc), isInDoubt: isUnnoted && note.isInDoubt }
     })
-    for (const { id, doc, assumed, base } of changes) notes.set(id, { doc, assumed, base, isSent: true })
+    for (const { id, value: _value, ...note } of changes) notes.set(id, { ...note, isSent: true })
     await notes.save()
     if (replication.isStopped()) return []
     return [...await write(changes)].map(([id, refusal]) => ({ id, note: notes.get(id), refusal }))
@@ -177,7 +183,14 @@ export function replicateRaftCluster({
 
   // Returns the refusals by id. That of a conflict has the cluster's row.
   async function write(changes) {
-    const refusals = await upload(changes.filter(({ base, value }) => !deepEqual(base, value)))
+    const refusals = await upload(changes.filter(({ base, value, isInDoubt }) => !isInDoubt && !deepEqual(base, value)))
+
+    // A second upload of these could undo what another writer has done since the first, so the app decides.
+    for (const { id, value } of changes.filter(({ isInDoubt }) => isInDoubt)) {
+      if (deepEqual((await cluster.read(id)).row, value)) continue
+      const detail = 'the response was lost, and the cluster no longer knows whether it has applied this document'
+      refusals.set(id, { code: 'unknown-outcome', ...cluster.placeOf(id), columns: [], detail })
+    }
     const again = []
     await Promise.all(changes.filter(({ id }) => refusals.get(id)?.code === 'conflict').map(async change => {
       const { id, base } = change
@@ -199,18 +212,23 @@ export function replicateRaftCluster({
   }
 
   // A device's id turns merge rules on, and RxDB pushes states: all documents again, if it has lost its checkpoints.
-  // That would double each sum. So a change that meets another in such a column goes without the id, as a plain one.
+  // That would double each sum. So a change that meets another in such a column is decided here, as a plain one is.
   async function upload(changes) {
     definition ??= await cluster.definition()
-    const meetsRule = await Promise.all(changes.map(async ({ id, base, value }) => {
-      const changed = definition.merging.filter(name => value && !deepEqual(base?.[name], value[name]))
+    const conflicts = new Map()
+    const rebased = await Promise.all(changes.map(async change => {
+      const { id, base, value } = change
+      const differ = (one, other) => ({ name, default: byDefault = null }) =>
+        !deepEqual(...[one, other].map(row => row?.[name] === undefined ? byDefault : row[name]))
+      const changed = value ? definition.merging.filter(differ(base, value)) : []
       const row = changed.length > 0 && (await cluster.read(id)).row
-      return row && changed.some(name => !deepEqual(row[name], base?.[name]))
+      const met = row ? changed.filter(differ(base, row)) : []
+      if (met.length === 0) return change
+      const columns = met.filter(differ(value, row)).map(({ name }) => name)
+      if (columns.length > 0) conflicts.set(id, { code: 'conflict', ...cluster.placeOf(id), columns })
+      return { ...change, base: { ...base, ...Object.fromEntries(met.map(({ name }) => [name, value[name]])) } }
     }))
-    return new Map([
-      ...await uploads.send(changes.filter((_, at) => !meetsRule[at]), true),
-      ...await uploads.send(changes.filter((_, at) => meetsRule[at]), false),
-    ])
+    return new Map([...conflicts, ...await uploads.send(rebased.filter(({ id }) => !conflicts.has(id)))])
   }
 
   async function watch() {
@@ -292,7 +310,7 @@ export function replicateRaftCluster({
  * Has the cluster apply each upload once. An upload is stored with the device's id and its number before it is sent,
  * and is repeated until it has a response. Only one call may run at a time.
  */
-function openUploads(cluster, store, { isStopped, onApplied }) {
+function openUploads(cluster, store, { isStopped, onApplied, onDoubt }) {
   const newDevice = () => ({ device: crypto.getRandomValues(new Uint32Array(4)).join('-'), number: 1 })
 
   async function isPending() {
@@ -301,39 +319,50 @@ function openUploads(cluster, store, { isStopped, onApplied }) {
   }
 
   // Returns the refusals of the pending upload, or why it was rejected as a whole.
-  async function finish() {
+  async function finish(isFirstAttempt = false) {
     while (await isPending()) {
       await store.save()
       if (isStopped()) throw new Error('the replication has stopped')
       const { device, number, pending } = store.get('next')
-      const outcome = await cluster.upload(pending.writes, pending.isNumbered && { device, number })
+
+      // The first number passes also when the device is forgotten, so its upload has no writes.
+      const isOpening = number === 1
+      const outcome = await cluster.upload(isOpening ? '' : pending.writes, { device, number })
+      if (isOpening) {
+        store.set('next', { ...outcome.refused ? { device, number: 2 } : newDevice(), pending })
+        if (outcome.code) throw new Error(`/v1/uploads: ${outcome.detail}`)
+        continue
+      }
       if (outcome.isOutOfStep) {
-        // The cluster was restored or has forgotten the device, or the database was copied. The bases decide now.
-        store.set('next', { ...newDevice(), pending })
+        // The cluster was restored or has forgotten the device, or the database was copied.
+        const isUnapplied = isFirstAttempt || (outcome.number > 0 && outcome.number < number)
+        if (!isUnapplied) await onDoubt(pending.ids)
+        store.set('next', { ...newDevice(), ...(isUnapplied && { pending }) })
+        await store.save()
         continue
       }
       const refused = new Set(outcome.refused?.map(({ id }) => Number(id)))
       if (outcome.refused) await onApplied(pending.ids.filter((_, at) => !refused.has(at)))
-      store.set('next', { device, number: outcome.refused && pending.isNumbered ? number + 1 : number })
+      store.set('next', { device, number: outcome.refused ? number + 1 : number })
       await store.save()
       return outcome
     }
   }
 
   // Returns the refusals by id. An upload that is too long or unreadable is halved, so that no document blocks others.
-  async function send(changes, isNumbered) {
+  async function send(changes) {
     if (changes.length === 0) return new Map()
     const ids = changes.map(({ id }) => id)
     const writes = cluster.writesOf(changes)
     let outcome = { code: 'too-large', detail: 'an upload has at most 4 MiB' }
     if (new Blob([writes]).size <= LONGEST_WRITES) {
-      store.set('next', { ...store.get('next') ?? newDevice(), pending: { ids, writes, isNumbered } })
-      outcome = await finish()
+      store.set('next', { ...store.get('next') ?? newDevice(), pending: { ids, writes } })
+      outcome = await finish(true)
     }
     if (outcome.refused) return new Map(outcome.refused.map(refusal => [ids[refusal.id], refusal]))
     if (ids.length === 1) return new Map([[ids[0], { ...outcome, ...cluster.placeOf(ids[0]), columns: [] }]])
     const half = ids.length >> 1
-    return new Map([...await send(changes.slice(0, half), isNumbered), ...await send(changes.slice(half), isNumbered)])
+    return new Map([...await send(changes.slice(0, half)), ...await send(changes.slice(half))])
   }
 
   return { isPending, finish, send }
@@ -362,15 +391,15 @@ function connect({ url, table, prefix, headers, send }) {
       return `{"id":"${at}","rows":[${row},"base":${exact ? textOf(base, exact) : JSON.stringify(base)}}]}`
     }).join(),
 
-    async upload(writes, sender) {
-      const head = sender ? `"device":"${sender.device}","number":${sender.number},` : ''
-      const body = new Blob([`{${head}"writes":[${writes}]}`], { type: 'application/json' })
+    async upload(writes, { device, number }) {
+      const json = `{"device":"${device}","number":${number},"writes":[${writes}]}`
+      const body = new Blob([json], { type: 'application/json' })
       const response = await call('/v1/uploads', [400, 409, 413], { method: 'POST', body })
       const text = await response.text()
       if (response.ok) return { refused: JSON.parse(text).refused }
       if (response.status !== 409) return { code: response.status === 400 ? 'malformed' : 'too-large', detail: text }
       if (JSON.parse(text).code !== 'out-of-step') throw new Error(`/v1/uploads: ${text}`)
-      return { isOutOfStep: true }
+      return { isOutOfStep: true, number: JSON.parse(text).number }
     },
 
     async changes(position, wait) {
@@ -421,7 +450,7 @@ function connect({ url, table, prefix, headers, send }) {
       const text = await response.text()
       if (!response.ok) return { tag: 'absent', merging: [] }
       const merging = (JSON.parse(text).columns ?? []).filter(({ merge }) => ['sum', 'set', 'map'].includes(merge))
-      return { tag: response.headers.get('ETag'), merging: merging.map(({ name }) => name) }
+      return { tag: response.headers.get('ETag'), merging }
     },
   }
 }

@@ -29,7 +29,8 @@ async function device(name, table = 'todos', prefix = 'ada/') {
       if (state.isOffline) throw new Error('the device is offline')
       const { onUpload } = state
       const answer = await fetch(target, init)
-      if (init.method === 'POST' && onUpload?.()) throw new Error('the answer is lost')
+      const hasWrites = init.method === 'POST' && JSON.parse(await init.body.text()).writes.length > 0
+      if (hasWrites && onUpload?.()) throw new Error('the answer is lost')
       if (init.method === 'POST' && state.losesAnswers-- > 0) throw new Error('the answer is lost')
       return answer
     },
@@ -63,6 +64,12 @@ async function until(isMet) {
   }
 }
 
+async function forgetDevices() {
+  for (const { key } of (await request('GET', '/v1/tables/$devices/rows')).items) {
+    assert.ok((await fetch(`${url}/v1/devices/${key}`, { method: 'DELETE' })).ok)
+  }
+}
+
 async function allShow(expected, ...devices) {
   for (const { todos } of devices) {
     const show = async () => (await todos.find().exec())
@@ -74,7 +81,7 @@ async function allShow(expected, ...devices) {
 
 await request('PUT', '/v1/tables/todos', {})
 const [laptop, phone] = [await device('laptop'), await device('phone')]
-laptop.losesAnswers = 1
+laptop.losesAnswers = 2
 await laptop.todos.bulkInsert(['a', 'b', 'c'].map(id => ({ id, title: 'tea', done: false })))
 await allShow('a=tea b=tea c=tea', phone)
 await laptop.replication.awaitInSync()
@@ -188,10 +195,39 @@ for (const [table, definition] of [['lost', {}], ['summed', { conflicts: 'merge'
     await reconnect('', isKilled)
   }
 
-  // A forgotten device goes on, and documents that are pushed anew add nothing to a sum.
-  for (const { key } of (await request('GET', '/v1/tables/$devices/rows')).items) {
-    assert.ok((await fetch(`${url}/v1/devices/${key}`, { method: 'DELETE' })).ok)
+  // Neither does one in which the device and another writer gave a column with a merge rule the same value.
+  await put('s', { title: 'old', done: false, hours: 1 })
+  await allShow('s=old', ada)
+  await ada.loseAnswerOf(async () => {
+    await ada.replication.cancel()
+    await put('s', { title: 'old', done: false, hours: 2 })
+    await ada.patch('s', { title: 'new', hours: 2 })
+    ada.start()
+  })
+  const same = await request('GET', `/v1/tables/${table}/rows/ada/s`)
+  assert.deepEqual(same, { title: 'new', done: false, hours: 2 })
+  await put('s', { title: 'old', done: true, hours: 2 })
+  await reconnect('s=old!')
+  await fetch(`${url}/v1/tables/${table}/rows/ada/s`, { method: 'DELETE' })
+
+  // An upload that the cluster has forgotten is not sent again, even if it was the device's first. The app decides.
+  for (const isKilled of [false, true]) {
+    const eve = await device(`${table}-eve-${isKilled}`, table)
+    await eve.loseAnswerOf(() => eve.todos.insert({ id: 'e', title: 'gone', done: false, hours: 1 }))
+    assert.ok((await fetch(`${url}/v1/tables/${table}/rows/ada/e`, { method: 'DELETE' })).ok)
+    await forgetDevices()
+    if (isKilled) await eve.replication.cancel()
+    eve.isOffline = false
+    if (isKilled) eve.start()
+    await until(async () => (await eve.replication.refused()).length > 0)
+    assert.deepEqual(eve.refused, ['unknown-outcome:gone'])
+    assert.deepEqual((await request('GET', `/v1/tables/${table}/rows`)).items, [])
+    await eve.replication.discard('e')
+    await allShow('', eve, ada, bob)
+    await eve.replication.cancel()
   }
+
+  // A forgotten device goes on, and documents that are pushed anew add nothing to a sum.
   await bob.replication.cancel()
   for (const { todos } of [ada, bob]) await todos.insert({ id: 'c', title: 'same', done: false, hours: 2 })
   await until(async () => (await request('GET', `/v1/tables/${table}/rows`)).items.length > 0)

@@ -79,6 +79,33 @@ public sealed class BadLinkTests : DeviceTests
         Assert.InRange(bob.Wire.Seen.Sum(seen => seen.Bytes), Count * 1000, Count * 1400);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task First_download_goes_on_after_the_replica_was_closed(bool isCompacted)
+    {
+        var (ada, bob) = (await DeviceAsync(), await DeviceAsync());
+        await ada.Replica.WriteAsync(Enumerable.Range(0, Count).Select(at => ada.Tasks.Insert($"{at}", new(_title))));
+        await ada.SyncAsync();
+        bob.Wire.BreaksAt = target => target.Contains("after=", StringComparison.Ordinal);
+        await Assert.ThrowsAsync<LinkDownException>(() => bob.SyncAsync());
+        Assert.Equal("", await bob.ShowAsync());
+        await ada.Tasks.DeleteAsync((await ada.Tasks.GetAsync("0"))!);
+        await ada.SyncAsync();
+        if (isCompacted)
+        {
+            var revision = (await Cluster.SendAsync("PUT", "/v1/kv/later", "1")).Json.GetProperty("revision");
+            Assert.Equal(200, (await Cluster.SendAsync("POST", "/v1/compact", $"{{\"revision\":{revision}}}")).Status);
+        }
+
+        bob.Wire.BreaksAt = null;
+        await bob.OpenAsync();
+        await bob.SyncAsync();
+
+        Assert.Equal(await ada.ShowAsync(), await bob.ShowAsync());
+        Assert.Equal(isCompacted, bob.Wire.Seen.Sum(seen => seen.Bytes) > Count * 1400);
+    }
+
     private static async Task AddHoursAsync(Device device, int hours)
     {
         for (var added = 0; added < hours; added++)

@@ -83,6 +83,9 @@ internal sealed class Wire(RestorableNode node) : HttpMessageHandler
     /// <summary>The connection breaks in a request or a response that is longer.</summary>
     public int LongestTransfer { get; set; } = int.MaxValue;
 
+    /// <summary>The connection breaks in requests for these targets.</summary>
+    public Func<string, bool>? BreaksAt { get; set; }
+
     /// <summary>The uploads that were lost on their way, and may still arrive.</summary>
     public ConcurrentQueue<(byte[] Body, string[] Headers)> Late { get; } = new();
 
@@ -100,7 +103,7 @@ internal sealed class Wire(RestorableNode node) : HttpMessageHandler
             Late.Enqueue((body, headers));
         }
 
-        if (link == Link.Down || (body is not null && link == Link.LosesUploads))
+        if (link == Link.Down || BreaksAt?.Invoke(target) == true || (body is not null && link == Link.LosesUploads))
         {
             throw new LinkDownException();
         }

@@ -68,10 +68,19 @@ internal static class DeviceCommand
                 result.AddError("Name either devices or --of-token.");
             }
         });
-        command.SetAction(CommandContext.ClientAction(terminal, globals, (context, client) =>
-            context.Parsed.GetValue(token) is { } name
-                ? ForgetAllAsync(context, client, name)
-                : ForgetAsync(context, client, context.Parsed.GetValue(keys) ?? [])));
+        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
+        {
+            var code = context.Parsed.GetValue(token) is { } name
+                ? await ForgetAllAsync(context, client, name)
+                : await ForgetAsync(context, client, context.Parsed.GetValue(keys) ?? []);
+            if (code == ExitCodes.Ok)
+            {
+                await terminal.Error.WriteLineAsync(
+                    "If a forgotten replica returns without the response to its only upload, that is applied again.");
+            }
+
+            return code;
+        }));
         return command;
     }
 

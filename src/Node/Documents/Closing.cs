@@ -33,7 +33,11 @@ internal sealed record Closing(int Code, string Reason)
 
     public static Closing Removed { get; } = new(Refused + 410, "the document was removed");
 
-    public static Closing LongUpdate { get; } = TooLarge($"an update has at most {DocumentLimits.Update >> 20} MiB");
+    public static Closing LongMessage { get; } = TooLarge($"a message has at most {DocumentLimits.Update >> 20} MiB");
+
+    public static Closing LongUpdate { get; } = TooLarge(
+        $"an update must fit into {DocumentLimits.Rows >> 20} MiB of rows, and each of its values into "
+        + $"{DocumentLimits.Update >> 20} MiB");
 
     public static Closing Full { get; } =
         TooLarge($"beyond {DocumentLimits.Rows >> 20} MiB of rows a document takes only removals");

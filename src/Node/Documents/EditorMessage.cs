@@ -23,14 +23,18 @@ internal abstract record EditorMessage
     }
 
     /// <summary>What a message counts as that is too long to be read.</summary>
-    public static EditorMessage OfTooLong(ReadOnlySpan<byte> beginning) =>
-        beginning is [Messages.Sync, Messages.Step2, ..] ? new LongAnswer() : new Refused(Closing.LongUpdate);
+    public static EditorMessage OfTooLong(ReadOnlySpan<byte> beginning) => beginning switch
+    {
+        [Messages.Sync, Messages.Step2, ..] => new LongAnswer(),
+        [Messages.Sync, Messages.Update, ..] => new LongEdit(),
+        _ => new Refused(Closing.LongMessage),
+    };
 
     private static EditorMessage? ReadSync(long step, ReadOnlySpan<byte> body) => step switch
     {
         Messages.Step1 => ReadVector(body),
         Messages.Step2 when body.Length > DocumentLimits.State => new LongAnswer(),
-        Messages.Update when body.Length > DocumentLimits.Update => new Refused(Closing.LongUpdate),
+        Messages.Update when body.Length > DocumentLimits.Update => new LongEdit(),
         Messages.Step2 or Messages.Update when UpdateOutline.Read(body) is { } outline =>
             new Edit(new DocumentUpdate(body.ToArray(), outline), IsAnswer: step == Messages.Step2),
         _ => null,
@@ -75,6 +79,9 @@ internal abstract record EditorMessage
 
     /// <summary>A sync step 2 that is too long to be read.</summary>
     public sealed record LongAnswer : EditorMessage;
+
+    /// <summary>An update that is too long for a row.</summary>
+    public sealed record LongEdit : EditorMessage;
 
     /// <summary>Awareness.</summary>
     public sealed record Present(List<PresenceState> States) : EditorMessage;

@@ -29,13 +29,20 @@ internal static class FoldPlan
 
         var steps = new List<RoomWrite>();
         var written = UpdateOutline.Union([]);
-        foreach (var part in parts)
+        var lastNeeded = isNeeded ? Math.Max(0, parts.FindLastIndex(part => !rows.Union.Covers(part.Outline))) : -1;
+        var dropsContent = covered.Count > 0 && rows.HasContentThatIsCollectedIn(state.Outline);
+        foreach (var (at, part) in parts.Index())
         {
             written = UpdateOutline.Union([written, part.Outline]);
             var isReplaced = covered.ToLookup(row => written.Covers(row.Outline));
             covered = [.. isReplaced[false]];
 
-            var step = new RoomWrite(isFold: true) { IsOptional = !isNeeded || steps.Count > 0 };
+            var step = new RoomWrite(isFold: true)
+            {
+                IsOptional = at > lastNeeded,
+                CompletesState = at == lastNeeded,
+                DropsContent = dropsContent,
+            };
             step.Updates.Add(part);
             step.Authors.Add(author);
             steps.Add(step);

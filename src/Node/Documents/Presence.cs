@@ -73,6 +73,10 @@ internal sealed class Presence
         return news;
     }
 
+    /// <summary>Whether all of some clocks are of clients whose presence an editor tells.</summary>
+    public bool AreOf(Editor editor, ClockSet clocks) =>
+        Array.TrueForAll(clocks.Ranges.ToArray(), range => _clients.GetValueOrDefault(range.Client)?.Owner == editor);
+
     /// <summary>Forgets the clients that left long ago.</summary>
     public void Forget(TimeSpan now)
     {

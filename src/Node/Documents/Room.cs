@@ -91,13 +91,17 @@ internal sealed class Room
             case EditorMessage.Edit { Update.Outline.IsEmpty: false }:
                 editor.Send(Messages.PermissionDenied);
                 break;
-            case EditorMessage.LongAnswer when editor is { RowsToFold: > 0, Overflow: null }:
+            case EditorMessage.LongAnswer when editor is { HasAnswered: true, RowsToFold: > 0, Overflow: null }:
                 // The document is too large to be folded, which is no fault of the editor.
                 editor.RowsToFold = 0;
                 _folding.NoteAnswer();
                 break;
-            case EditorMessage.LongAnswer:
-                editor.Close(editor.Overflow ?? Closing.LongUpdate);
+            case EditorMessage.LongAnswer when editor is { MayWrite: true, HasAnswered: false }:
+            case EditorMessage.LongEdit when editor.MayWrite:
+                Enqueue(new Waiting(editor, null), isAnswer: message is EditorMessage.LongAnswer);
+                break;
+            case EditorMessage.LongAnswer or EditorMessage.LongEdit:
+                editor.Close(editor.Overflow ?? Closing.LongMessage);
                 break;
             case EditorMessage.IsSaved asked when editor.MayWrite:
                 AskSaved(editor, asked.Message);
@@ -249,7 +253,11 @@ internal sealed class Room
     private void Take(Editor editor, EditorMessage.Edit edit)
     {
         var isFold = edit.IsAnswer && editor is { HasAnswered: true, RowsToFold: > 0 };
-        var waiting = new Waiting(editor, edit.Update, IsFold: isFold);
+        var outline = edit.Update.Outline;
+        var waiting = new Waiting(editor, edit.Update, IsFold: isFold)
+        {
+            IsCopy = _rows.Count == 0 && !outline.IsEmpty && (edit.IsAnswer || !_presence.AreOf(editor, outline.Items)),
+        };
         if (isFold)
         {
             TakeFold(waiting);
@@ -258,7 +266,7 @@ internal sealed class Room
 
         if (edit.Update.Bytes.Length > DocumentLimits.Update)
         {
-            editor.Close(Closing.LongUpdate);
+            Enqueue(new Waiting(editor, null), edit.IsAnswer);
             return;
         }
 
@@ -269,8 +277,14 @@ internal sealed class Room
             return;
         }
 
+        Enqueue(waiting, edit.IsAnswer);
+    }
+
+    private void Enqueue(Waiting waiting, bool isAnswer)
+    {
+        var editor = waiting.From;
         _queue.Add(waiting);
-        if (edit.IsAnswer && !editor.HasAnswered)
+        if (isAnswer && !editor.HasAnswered)
         {
             editor.HasAnswered = true;
             editor.TakeHeldQuestions().ForEach(question => _queue.Add(new Waiting(editor, null, question)));

@@ -2,12 +2,18 @@ namespace RaftCluster.Node.Documents;
 
 /// <summary>What an editor sent that waits for a write: an update, a fold, or a message 102.</summary>
 /// <param name="From">The editor.</param>
-/// <param name="Update">The update or the fold; null for a message 102.</param>
+/// <param name="Update">The update or the fold; null for a message 102, and for an update that was too long.</param>
 /// <param name="Question">The message 102.</param>
 /// <param name="IsFold">Whether the update is the editor's whole state.</param>
 internal sealed record Waiting(Editor From, DocumentUpdate? Update, byte[]? Question = null, bool IsFold = false)
 {
-    public int Cost => DocumentLimits.CostOfMessage + (Update?.Bytes ?? Question!).Length;
+    /// <summary>Whether the editor made the update before it connected, or has it from elsewhere.</summary>
+    public bool IsCopy { get; init; }
+
+    /// <summary>Whether it stands for an update that is too long for a row, and was not kept.</summary>
+    public bool IsTooLong => Update is null && Question is null;
+
+    public int Cost => DocumentLimits.CostOfMessage + (Update?.Bytes ?? Question ?? []).Length;
 
     /// <summary>The bytes of memory that it takes, with its outline.</summary>
     public long Memory => Cost + ((long)(Update?.Outline.Ranges ?? 0) * DocumentLimits.CostOfRange);
@@ -35,6 +41,16 @@ internal sealed class RoomWrite(bool isFold = false)
 
     /// <summary>Whether it is a step of a fold that holds nothing new, so that nobody misses it.</summary>
     public bool IsOptional { get; set; }
+
+    /// <summary>Whether it is the step of a fold after which the rows have all of the editor's state.</summary>
+    public bool CompletesState { get; init; }
+
+    /// <summary>Whether it is a step of a fold that drops deleted content, and with it old versions.</summary>
+    public bool DropsContent { get; init; }
+
+    /// <summary>Whether it gives a document without rows an editor's copy, which may be of a deleted one.</summary>
+    public bool BeginsFromCopy =>
+        Witness is null && Updates.Count > 0 && Settled.Exists(static one => one.IsFold || one.IsCopy);
 
     public bool IsFold => isFold;
 

@@ -94,15 +94,17 @@ internal sealed class StoredRows
             return [.. _rows.Values];
         }
 #endif
-        if (KeepsVersions
-            && state.Collected is { } collected
-            && !UpdateOutline.CollectedIn(_rows.Values.Select(static row => row.Outline)).Covers(collected))
+        if (KeepsVersions && HasContentThatIsCollectedIn(state))
         {
             return [];
         }
 
         return [.. _rows.Values.Where(row => state.Covers(row.Outline)).OrderByDescending(static row => row.Size)];
     }
+
+    /// <summary>Whether a state lacks deleted content that the rows may still have.</summary>
+    public bool HasContentThatIsCollectedIn(UpdateOutline state) => state.Collected is { } collected
+        && !UpdateOutline.CollectedIn(_rows.Values.Select(static row => row.Outline)).Covers(collected);
 
     private void Account(StoredRow row, int sign)
     {

@@ -9,6 +9,9 @@ internal static class UpdateMerge
     /// <summary>The bytes at which a part of a long state ends. Only a single item makes a part longer.</summary>
     private const int PartBytes = 2 << 20;
 
+    /// <summary>The bytes to which a client's first new item is cut, if its content can be cut.</summary>
+    private const int HeadBytes = 1 << 10;
+
     /// <summary>The items of some updates, each clock once, without those that are known.</summary>
     public static UpdateBuilder Join(IEnumerable<byte[]> updates, ClockSet known)
     {
@@ -22,8 +25,8 @@ internal static class UpdateMerge
     }
 
     /// <summary>
-    /// Splits a state into updates that fit into rows. The first has all removals and all items that are not stored
-    /// yet, so that editors get those at once.
+    /// Splits a state into updates that fit into rows. The first ones have all removals and all items that are not
+    /// stored yet, so that editors get those at once.
     /// </summary>
     /// <returns>Null if a part is too long all the same.</returns>
     public static List<DocumentUpdate>? Split(DocumentUpdate state, ClockSet stored)
@@ -34,22 +37,70 @@ internal static class UpdateMerge
         }
 
         var news = Outlined(Join([state.Bytes], stored).Build(UpdateBuilder.Encode(state.Outline.Removals)));
-        List<DocumentUpdate> parts = news.Outline.IsEmpty ? [] : [news];
+        List<DocumentUpdate> parts = news.Bytes.Length <= DocumentLimits.Update ? [news] : SplitNews(news);
+        parts.AddRange(Pack(ItemsOf([state.Bytes], news.Outline.Items)));
+        _ = parts.RemoveAll(static part => part.Outline.IsEmpty);
+        return parts.TrueForAll(static part => part.Bytes.Length <= DocumentLimits.Update) ? parts : null;
+    }
+
+    /// <summary>
+    /// Yjs holds a client's items back until it has the clocks before them. The last part has each client's first
+    /// clocks and the removals, so editors show nothing of the update until they have all of it.
+    /// </summary>
+    private static List<DocumentUpdate> SplitNews(DocumentUpdate news)
+    {
+        var removals = UpdateBuilder.Encode(news.Outline.Removals);
+        var heads = new UpdateBuilder();
+        var rest = new List<EncodedItem>();
+        var client = -1L;
+        foreach (var item in ItemsOf([news.Bytes], new ClockSet([])))
+        {
+            var end = item.Clocks.Start;
+            if (item.Clocks.Client != client && HeadOf(item) is var head
+                && removals.Length + heads.Length + head.Bytes.Count <= DocumentLimits.Update - HeadBytes)
+            {
+                heads.Add(head);
+                end = head.Clocks.End;
+            }
+
+            client = item.Clocks.Client;
+            if (end < item.Clocks.End)
+            {
+                rest.Add(item.Slice(item.Clocks with { Start = end }));
+            }
+        }
+
+        return [.. Pack(rest), Outlined(heads.Build(removals))];
+    }
+
+    private static EncodedItem HeadOf(EncodedItem item)
+    {
+        while (item.Bytes.Count > HeadBytes && UpdateItem.Middle(item.Bytes, item.Clocks) is var middle
+            && middle > item.Clocks.Start)
+        {
+            item = item.Slice(item.Clocks with { End = middle });
+        }
+
+        return item;
+    }
+
+    /// <summary>Puts items into updates without removals.</summary>
+    private static IEnumerable<DocumentUpdate> Pack(IEnumerable<EncodedItem> items)
+    {
         var noRemovals = UpdateBuilder.Encode(new ClockSet([]));
         var part = new UpdateBuilder();
-        foreach (var item in ItemsOf([state.Bytes], news.Outline.Items).SelectMany(Shortened))
+        foreach (var item in items.SelectMany(Shortened))
         {
             if (part.Length > 0 && part.Length + item.Bytes.Count > PartBytes)
             {
-                parts.Add(Outlined(part.Build(noRemovals)));
+                yield return Outlined(part.Build(noRemovals));
                 part = new UpdateBuilder();
             }
 
             part.Add(item);
         }
 
-        parts.Add(Outlined(part.Build(noRemovals)));
-        return parts.TrueForAll(static one => one.Bytes.Length <= DocumentLimits.Update) ? parts : null;
+        yield return Outlined(part.Build(noRemovals));
     }
 
     private static DocumentUpdate Outlined(byte[] update) =>

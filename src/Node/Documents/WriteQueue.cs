@@ -60,7 +60,11 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> askForState)
 
             size += next.Cost;
             write.Settled.Add(_waiting.Dequeue());
-            if (next.Update is { } update && next.From.Overflow is null && !_refused.Contains(next.From))
+            if (next.IsTooLong)
+            {
+                Overflow(next.From, Closing.LongUpdate);
+            }
+            else if (next.Update is { } update && next.From.Overflow is null && !_refused.Contains(next.From))
             {
                 AddUpdate(write, next.From, update);
             }
@@ -78,7 +82,7 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> askForState)
         {
             Fail(write, refusal);
         }
-        else if (write.BeginsFold && write.Authors[0] is { Overflow: not null } author)
+        else if (write.CompletesState && write.Authors[0] is { Overflow: not null } author)
         {
             author.Overflow = null;
             author.TakeHeldQuestions().ForEach(author.Send);
@@ -180,7 +184,7 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> askForState)
         }
     }
 
-    /// <summary>An update did not fit. Its editor's whole state has it too, and may take less than the rows.</summary>
+    /// <summary>An update did not fit. Its editor's whole state has it too, is split, and may take less room.</summary>
     private void Overflow(Editor editor, Closing cause)
     {
         editor.Overflow ??= cause;

@@ -27,7 +27,8 @@ internal sealed partial class LeaderlessRows
         }
 
         options = options.In(table);
-        repetition = await _repeats.RunAsync(place, repetition, options, arrivedAt, cancellation).ConfigureAwait(false);
+        repetition = await _repeats.RunAsync(table.Name, place, repetition, options, arrivedAt, cancellation)
+            .ConfigureAwait(false);
         using var share = new RecordReservation(parts.Memory, table.Definition.Conflicts, copy.LengthOf(place));
         if (await GatherAsync(copy, place, options, isWrite: true, share, cancellation).ConfigureAwait(false)
             is not { } gathered)

@@ -69,9 +69,9 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
         }
 
         options = options.In(table);
-        if (options.Attempt is { AgeMs: > 0 })
+        if (wanted.Repetition is { Kind: RepeatKind.Repeat } repetition)
         {
-            var known = await _repeats.RunAsync(place, wanted.Repetition, options, arrivedAt, cancellation)
+            var known = await _repeats.RunAsync(table.Name, place, repetition, options, arrivedAt, cancellation)
                 .ConfigureAwait(false);
             write = write with { Wanted = wanted with { Repetition = known } };
         }
@@ -135,6 +135,7 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
 
         var (unconfirmed, copies, isEnough) = await SpreadAsync(
             table, place, stamped.Record, gathered, options, cancellation).ConfigureAwait(false);
+        _repeats.WarnIfSuperseded(table.Name, options.Attempt);
         if (unconfirmed is not null || isAbsent)
         {
             return parts.Measures.Count(unconfirmed ?? new RowOutcome.Absent());

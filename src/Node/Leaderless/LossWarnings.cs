@@ -1,6 +1,6 @@
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>What a node logs when an operator's command may lose writes, or show deleted rows.</summary>
+/// <summary>What a node logs when a command or a request may lose writes, or show deleted rows.</summary>
 internal static partial class LossWarnings
 {
     /// <summary>A table goes on without a majority of its disks.</summary>
@@ -14,4 +14,10 @@ internal static partial class LossWarnings
         "{Node} loses its vote while it is out of reach. Until it hears of that, it may show old rows of the tables "
         + "without a leader with r=1, and acknowledge writes with w=1 that a removal loses: stop it")]
     public static partial void SilentVoter(ILogger logger, string node);
+
+    /// <summary>An attempt of a write may be applied after its repeat.</summary>
+    [LoggerMessage(1929, LogLevel.Warning,
+        "a client has repeated a write to {Table}, and an earlier attempt that was held up may replace a later write "
+        + "of that row: {Reason}. This is logged once a minute at most")]
+    public static partial void LateAttempt(ILogger logger, string table, string reason);
 }

@@ -8,7 +8,12 @@ namespace RaftCluster.Node.Leaderless;
 /// <seealso cref="AttemptLog"/>
 internal sealed class RepeatAnnouncement(CopyParts parts)
 {
-    /// <summary>Announces a repeat.</summary>
+    private static readonly TimeSpan _betweenWarnings = TimeSpan.FromMinutes(1);
+
+    private long _warnedAt;
+
+    /// <summary>Announces a repeat, and warns if that can't stop its earlier attempts.</summary>
+    /// <param name="table">The table's name.</param>
     /// <param name="place">The row's place.</param>
     /// <param name="repetition">What the client knows.</param>
     /// <param name="options">The write's options, completed by the table's.</param>
@@ -16,11 +21,27 @@ internal sealed class RepeatAnnouncement(CopyParts parts)
     /// <param name="cancellation">Ends the wait.</param>
     /// <returns>The repetition, with what a majority of the replicas adds to it.</returns>
     public async ValueTask<Repetition?> RunAsync(
-        byte[] place, Repetition? repetition, RowOptions options, long arrivedAt, CancellationToken cancellation)
+        string table, byte[] place, Repetition? repetition, RowOptions options, long arrivedAt,
+        CancellationToken cancellation)
     {
+        if (repetition is not { Kind: RepeatKind.Repeat })
+        {
+            return repetition;
+        }
+
         // Older nodes neither know the question nor name their attempts.
-        if (repetition is null || options.Attempt is not { AgeMs: > 0 } attempt
-            || parts.Layouts.Rows.StateVersion < EntryFormats.OfAnnouncedRepeats)
+        if (parts.Layouts.Rows.StateVersion < EntryFormats.OfAnnouncedRepeats)
+        {
+            Warn(table, "repeats are ordered only after 'raftctl upgrade finish'");
+            return repetition;
+        }
+
+        if (!repetition.HasOneKey || options.Attempt is null)
+        {
+            Warn(table, "the client does not send all attempts under one idempotency key, with their age");
+        }
+
+        if (options.Attempt is not { AgeMs: > 0 } attempt)
         {
             return repetition;
         }
@@ -34,9 +55,10 @@ internal sealed class RepeatAnnouncement(CopyParts parts)
         var request = new CopyRequest(CopyQuestion.Repeat, place, 0, question);
 
         // With small quorums the node that gets an earlier attempt may ask nobody, so all holders are told.
+        var isMajority = !quorum.IsSloppy && quorum.Needed >= holders.Majority;
         foreach (var node in holders.Nodes.Where(node => node != parts.Options.Node))
         {
-            BackgroundTasks.Forget("repeat", OnFailure.Log, parts.Peers.AskAsync(node, request, PeerChannel.CopyReads));
+            BackgroundTasks.Forget("repeat", OnFailure.Log, TellAsync(table, node, request, isNeeded: !isMajority));
         }
 
         var round = new ReadRound(quorum, parts.Peers, request, parts.Own.Attempts.Announce(question));
@@ -48,9 +70,37 @@ internal sealed class RepeatAnnouncement(CopyParts parts)
 
         var answers = round.TakeRecords();
         var answered = answers.Index().Aggregate(0ul, (set, one) => one.Item is null ? set : set | (1ul << one.Index));
-        var overlaps = repetition.HasOneKey && !quorum.IsSloppy && quorum.Needed >= holders.Majority
+        var overlaps = repetition.HasOneKey && isMajority
             && quorum.IsReachedBy(answered) && parts.HoldersOf(partition).Step == holders.Step;
         return overlaps ? Judge(repetition, [.. answers.OfType<ReadOnlyMemory<byte>>()]) : repetition;
+    }
+
+    /// <summary>Warns of an attempt that has written, although its repeat was announced while it did.</summary>
+    public void WarnIfSuperseded(string table, WriteAttempt? attempt)
+    {
+        if (attempt is { } written && parts.Own.Attempts.IsSuperseded(written))
+        {
+            Warn(table, "this node stalled in that attempt, which matters only if its clock is ahead of another's");
+        }
+    }
+
+    private async Task TellAsync(string table, string node, CopyRequest request, bool isNeeded)
+    {
+        var answer = await parts.Peers.AskAsync(node, request, PeerChannel.CopyReads).ConfigureAwait(false);
+        if (isNeeded && answer is not { IsDone: true })
+        {
+            Warn(table, $"{node} can't be told of the repeat, and the write needs no majority");
+        }
+    }
+
+    private void Warn(string table, string reason)
+    {
+        var last = Volatile.Read(ref _warnedAt);
+        if ((last == 0 || parts.Time.GetElapsedTime(last) >= _betweenWarnings)
+            && Interlocked.CompareExchange(ref _warnedAt, parts.Time.GetTimestamp(), last) == last)
+        {
+            LossWarnings.LateAttempt(parts.Logger, table, reason);
+        }
     }
 
     private static Repetition Judge(Repetition repetition, List<ReadOnlyMemory<byte>> answers)

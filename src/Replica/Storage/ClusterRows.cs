@@ -11,11 +11,21 @@ internal readonly record struct SentRow(string Key, byte[]? Value, long Revision
 /// <param name="Shape">The columns that its rows are shown by; null before the first listing.</param>
 internal sealed record ScopeState(long? Next, TableShape? Shape);
 
+/// <summary>How far a listing of all rows of a scope has come.</summary>
+/// <param name="History">The history of the revision.</param>
+/// <param name="Revision">The revision at which it reads.</param>
+/// <param name="Columns">The table's columns at the revision.</param>
+/// <param name="After">The token of its next page.</param>
+internal sealed record ListingProgress(string History, long Revision, string Columns, string After);
+
 /// <summary>The cluster's rows of each scope, with the cursor that they stand at. Only downloads write them.</summary>
 internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
 {
     /// <summary>The rows of the table $1 whose keys begin with $2. No UTF-8 has the byte FF.</summary>
     private const string InScope = "tbl = $1 AND key >= $2 AND key < $2 || x'FF'";
+
+    private const string LastOfStep =
+        "SELECT max(key) FROM (SELECT key FROM staged WHERE scope = $1 ORDER BY key LIMIT 256)";
 
     // Replaced whole, so that any thread may read it.
     private volatile Dictionary<Scope, ScopeState> _states = [];
@@ -57,6 +67,7 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
         }
 
         var dropped = _states.Keys.Except(scopes).ToList();
+        dropped.ForEach(ClearListing);
         dropped.ForEach(scope => file.Run("DELETE FROM scopes WHERE name = $1", scope.Name));
         dropped.ForEach(scope => file.Run(
             $"""
@@ -120,7 +131,19 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
         Load();
     }
 
-    public void ClearListing(Scope scope) => file.Run("DELETE FROM staged WHERE scope = $1", scope.Name);
+    public void ClearListing(Scope scope) =>
+        file.Run("DELETE FROM staged WHERE scope = $1; DELETE FROM listings WHERE scope = $1", scope.Name);
+
+    public void SaveProgress(Scope scope, ListingProgress progress) => file.Run(
+        "INSERT OR REPLACE INTO listings VALUES ($1, $2, $3, $4, $5)",
+        scope.Name, progress.History, progress.Revision, progress.Columns, progress.After);
+
+    /// <summary>The listing whose pages are set aside; null if there is none that can go on.</summary>
+    public ListingProgress? FindProgress(Scope scope) =>
+        file.Query("SELECT history, revision, columns, token FROM listings WHERE scope = $1", scope.Name)
+            .Select(static row => new ListingProgress(
+                row.GetString(0), row.GetInt64(1), row.GetString(2), row.GetString(3)))
+            .FirstOrDefault();
 
     /// <summary>Sets a page of a listing aside. A row without a value is one that the device has.</summary>
     public void Stage(Scope scope, List<SentRow> rows)
@@ -151,11 +174,21 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
             scope.Table,
             scope.Name);
         file.Touched.UnionWith(gone.Concat(different).Select(row => new ReplicaKey(scope.Table, row.GetString(0))));
-        file.Run(
-            "INSERT OR REPLACE INTO rows SELECT $1, key, value, revision FROM staged WHERE scope = $2 AND value "
-            + "NOT NULL",
-            scope.Table,
-            scope.Name);
+
+        // The rows take the pages that the earlier steps have freed, so the file does not grow to twice their size.
+        while (file.Value(LastOfStep, scope.Name) is string last)
+        {
+            file.Run(
+                """
+                INSERT OR REPLACE INTO rows SELECT $1, key, value, revision FROM staged
+                    WHERE scope = $2 AND key <= $3 AND value NOT NULL;
+                DELETE FROM staged WHERE scope = $2 AND key <= $3
+                """,
+                scope.Table,
+                scope.Name,
+                last);
+        }
+
         ClearListing(scope);
         MoveTo(scope, revision + 1, columns);
     }

@@ -33,9 +33,15 @@ internal sealed class SqliteFile : IDisposable
             PRIMARY KEY(tbl, key)) WITHOUT ROWID;
         """;
 
-    private const string TemporaryTables = """
-        CREATE TEMP TABLE staged(scope TEXT, key TEXT, value BLOB, revision INTEGER NOT NULL,
+    /// <summary>The tables that files of 0.3.0 lack. That version ignores them.</summary>
+    private const string ListingTables = """
+        CREATE TABLE IF NOT EXISTS staged(scope TEXT, key TEXT, value BLOB, revision INTEGER NOT NULL,
             PRIMARY KEY(scope, key)) WITHOUT ROWID;
+        CREATE TABLE IF NOT EXISTS listings(scope TEXT PRIMARY KEY, history TEXT NOT NULL, revision INTEGER NOT NULL,
+            columns TEXT NOT NULL, token TEXT NOT NULL);
+        """;
+
+    private const string TemporaryTables = """
         CREATE TEMP TABLE listed(list INTEGER, key TEXT, value BLOB NOT NULL, is_pending INTEGER NOT NULL,
             PRIMARY KEY(list, key)) WITHOUT ROWID;
         """;
@@ -151,7 +157,7 @@ internal sealed class SqliteFile : IDisposable
             Run($"{Tables} PRAGMA application_id = {Mark}; PRAGMA user_version = {Format}");
         }
 
-        Run($"{TemporaryTables} COMMIT");
+        Run($"{ListingTables} {TemporaryTables} COMMIT");
     }
 
     private SqliteCommand Command(string sql, ReadOnlySpan<object?> values)

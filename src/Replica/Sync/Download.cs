@@ -19,6 +19,7 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
 
     /// <summary>The listing that a failure has interrupted; null for none.</summary>
     private Listing? _listing;
+    private bool _hasLoadedListing;
     private int _brokenBatches;
 
     private long? Next => store.Rows.StateOf(scope).Next;
@@ -81,6 +82,13 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
             // The read is repeated in the history that the device then has.
             await store.WriteAsync(() => store.Device.EnterHistory(token), cancellation);
             return false;
+        }
+
+        if (!_hasLoadedListing)
+        {
+            var progress = await store.ReadAsync(() => store.Rows.FindProgress(scope), cancellation);
+            _listing = progress is null ? null : Listing.Resume(store, cluster, scope, progress);
+            _hasLoadedListing = true;
         }
 
         if (_listing is not null

@@ -5,7 +5,7 @@ namespace RaftCluster.Replica.Sync;
 
 /// <summary>
 /// Reads a scope's rows as they are at one revision, and sets them aside until all are there. After a failure it goes
-/// on behind the last page that arrived, in smaller pages.
+/// on behind the last page that arrived, in smaller pages. A listing of all rows also outlives the replica's process.
 /// </summary>
 /// <param name="store">The device's store.</param>
 /// <param name="cluster">The cluster.</param>
@@ -28,6 +28,7 @@ internal sealed class Listing(
     private readonly LinkedList<RangeQuery> _ranges = [];
 
     private bool _hasBegun;
+    private bool _compares;
 
     /// <summary>Where the first range goes on; null at its beginning.</summary>
     private string? _after;
@@ -43,6 +44,20 @@ internal sealed class Listing(
     public long Revision => revision;
 
     public string Columns => columns;
+
+    private RangeQuery WholeScope => new() { Prefix = scope.Prefix.Length > 0 ? scope.Prefix : null };
+
+    /// <summary>The listing that goes on behind the pages in the file.</summary>
+    public static Listing Resume(DeviceStore store, ClusterCalls cluster, Scope scope, ListingProgress progress)
+    {
+        var listing = new Listing(store, cluster, scope, progress.History, progress.Revision, progress.Columns)
+        {
+            _hasBegun = true,
+            _after = progress.After,
+        };
+        listing._ranges.AddLast(listing.WholeScope);
+        return listing;
+    }
 
     /// <summary>Replaces the scope's rows, or goes on with that.</summary>
     /// <param name="cancellation">Gives up; the rows stay as they were.</param>
@@ -76,7 +91,7 @@ internal sealed class Listing(
     /// <summary>A device that has rows lists only keys and revisions, and fetches the rows that differ.</summary>
     private async Task BeginAsync(CancellationToken cancellation)
     {
-        var compares = await store.WriteAsync(
+        _compares = await store.WriteAsync(
             () =>
             {
                 store.Rows.ClearListing(scope);
@@ -85,8 +100,7 @@ internal sealed class Listing(
             cancellation);
         if (columns != TableShape.Absent)
         {
-            var prefix = scope.Prefix.Length > 0 ? scope.Prefix : null;
-            _ranges.AddLast(new RangeQuery { Prefix = prefix, KeysOnly = compares });
+            _ranges.AddLast(WholeScope with { KeysOnly = _compares });
         }
 
         _hasBegun = true;
@@ -147,6 +161,11 @@ internal sealed class Listing(
             () =>
             {
                 store.Rows.Stage(scope, rows);
+                if (!_compares && next is not null)
+                {
+                    store.Rows.SaveProgress(scope, new ListingProgress(history, revision, columns, next));
+                }
+
                 return areKeys ? rows.ConvertAll(row => store.Rows.Has(scope.Table, row)) : [];
             },
             cancellation);

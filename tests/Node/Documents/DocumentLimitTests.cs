@@ -55,6 +55,32 @@ public sealed class DocumentLimitTests : IAsyncLifetime
         await Eventually.HoldsAsync("no memory", () => budgets.DocumentRooms.Used + budgets.EditorMessages.Used == 0);
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Edit_longer_than_a_row_is_saved(bool isMadeOffline)
+    {
+        var update = Updates.Insert(1, 0, 7_000_000);
+        using var ada = await TestEditor.ConnectAsync(_node);
+        ada.State.Add(UpdateOutline.Read(isMadeOffline ? update : Updates.Empty)!);
+
+        await ada.SaveAsync(isMadeOffline ? Updates.Empty : update);
+
+        using var later = await TestEditor.OpenAsync(_node);
+        Assert.True(later.Has(update));
+    }
+
+    [Fact]
+    public async Task Edit_longer_than_a_document_closes_its_editor()
+    {
+        using var ada = await TestEditor.OpenAsync(_node);
+
+        await ada.EditAsync(Updates.Insert(1, 0, 13_000_000));
+
+        Assert.Equal(4413, await ada.ClosedAsync());
+        Assert.Equal(0, (await _node.GetAsync($"{Rows}?count=true")).Json.GetProperty("count").GetInt64());
+    }
+
     [Fact]
     public async Task Document_that_is_marked_as_removed_is_not_brought_back()
     {

@@ -129,8 +129,7 @@ public sealed class DocumentTests : IAsyncLifetime
             (Updates.Presence(1, 1, "{"), 4400),
             ([77], 4400),
             ([], 4400),
-            (Messages.OfUpdate(Updates.Insert(1, 0, DocumentLimits.Update)), 4413),
-            (Updates.Answer(Updates.Insert(1, 0, 2 * DocumentLimits.Update)), 4413),
+            (Updates.Presence(1, 1, $"\"{new string('x', DocumentLimits.Update)}\""), 4413),
         ];
         foreach (var (message, code) in cases)
         {

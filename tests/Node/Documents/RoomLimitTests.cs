@@ -89,6 +89,59 @@ public sealed class RoomLimitTests : RoomTestBase
         var withContent = Rows.Values.Count(row => DocumentRow.Read(row) is [{ Outline.Collected: null }]);
         Assert.Equal(keepsVersions ? rows : 0, withContent);
         Assert.True(keepsVersions || Rows.Count == rows);
+        Assert.Equal(!keepsVersions, Committed.Exists(write => write.DropsContent));
+    }
+
+    [Fact]
+    public void Long_offline_edit_counts_as_saved_only_with_its_last_row()
+    {
+        var state = Updates.Insert(1, 0, 7_000_000);
+        var editor = new Editor(mayWrite: true);
+        Room.Join(editor);
+        Send(editor, [102, 1, 7], Updates.Answer(state));
+        Commit();
+
+        Send(editor, Updates.Answer(state));
+        while (Room.HasWrites)
+        {
+            Assert.Empty(Got(editor).OfType<EditorMessage.IsSaved>());
+            Commit(1);
+        }
+
+        Assert.Single(Got(editor).OfType<EditorMessage.IsSaved>());
+        var stored = Rows.Values.SelectMany(row => DocumentRow.Read(row)!).Select(update => update.Outline);
+        Assert.True(UpdateOutline.Union([.. stored]).Covers(UpdateOutline.Read(state)!));
+    }
+
+    [Fact]
+    public async Task Single_value_longer_than_a_row_closes_its_editor()
+    {
+        var (editor, update) = (Join(), Updates.Binary(1, DocumentLimits.Update));
+
+        Edit(editor, update);
+        Send(editor, Updates.Answer(update));
+        Commit();
+
+        Assert.Empty(Rows);
+        Assert.True(editor.IsClosed);
+        Assert.Equal(Closing.LongUpdate, await editor.Closed);
+    }
+
+    [Theory]
+    [InlineData(1, false, false)]
+    [InlineData(1, true, true)]
+    [InlineData(2, false, true)]
+    public void First_row_is_reported_unless_its_editor_has_just_typed_it(int client, bool isAnswer, bool isReported)
+    {
+        var editor = new Editor(mayWrite: true);
+        var update = Updates.Insert(client, 0);
+        Room.Join(editor);
+
+        Send(editor, Updates.Presence(1, 0, "{}"), isAnswer ? Updates.Answer(update) : Messages.OfUpdate(update));
+        Commit();
+        Edit(editor, Updates.Insert(3, 0));
+
+        Assert.Equal([isReported, false], Committed.Select(write => write.BeginsFromCopy));
     }
 
     [Fact]

@@ -11,6 +11,8 @@ public abstract class RoomTestBase
 
     private protected Dictionary<string, ReadOnlyMemory<byte>> Rows { get; } = [];
 
+    private protected List<RoomWrite> Committed { get; } = [];
+
     private protected static RowChange RowOf(string id, byte[] update) =>
         new(id, DocumentRow.Write([new DocumentUpdate(update, UpdateOutline.Read(update)!)]));
 
@@ -83,6 +85,7 @@ public abstract class RoomTestBase
                 changes.Add(new RowChange(write.Id, DocumentRow.Write(write.Updates)));
             }
 
+            Committed.Add(write);
             Apply([.. changes]);
             Room.Finish(write, refusal: null);
         }

@@ -57,7 +57,21 @@ public sealed class UpdateMergeTests
         Assert.Equal([new(1, 3_999_000, 4_000_000), new(2, 0, 5)], parts[0].Outline.Items.Ranges.ToArray());
         Assert.True(parts[0].Outline.Removals.Covers(state.Outline.Removals));
         Assert.True(UpdateOutline.Union(parts.ConvertAll(part => part.Outline)).Covers(state.Outline));
-        Assert.Null(UpdateMerge.Split(state, new ClockSet([])));
+    }
+
+    [Fact]
+    public void Split_of_long_news_puts_first_clocks_and_removals_last()
+    {
+        var update = Updates.Of([new(1, 0, 4_000_000), new(2, 0, 4_000_000)], new ClockRange(1, 7, 9));
+        var state = new DocumentUpdate(update, UpdateOutline.Read(update)!);
+        var firstNew = new ClockSet([new(1, 10, 11), new(2, 0, 1)]);
+
+        var parts = UpdateMerge.Split(state, new ClockSet([new(1, 0, 10)]))!.ConvertAll(part => part.Outline);
+
+        Assert.True(UpdateOutline.Union(parts).Covers(state.Outline));
+        Assert.Equal([new(1, 0, 10)], parts[^1].Items.Ranges.ToArray());
+        Assert.True(parts[^2].Covers(new UpdateOutline(firstNew, state.Outline.Removals)));
+        Assert.All(parts[..^2], part => Assert.True(part.Removals.Ranges.IsEmpty));
     }
 
     private static List<(long Client, long Clock)> Clocks(ClockSet set) =>

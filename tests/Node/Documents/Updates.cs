@@ -41,6 +41,11 @@ internal static class Updates
 
     public static byte[] Insert(long client, long clock, long length = 1) => Of([new(client, clock, clock + length)]);
 
+    /// <summary>An update that inserts one binary value, which can't be cut.</summary>
+    public static byte[] Binary(long client, int bytes) => new WireWriter()
+        .Number(1).Number(1).Number(client).Number(0).Number(3).Number(1).Bytes("t"u8).Bytes(new byte[bytes])
+        .Number(0).Written.ToArray();
+
     /// <summary>The state of a client whose first clocks are all deleted, and collected by Yjs.</summary>
     public static byte[] Collected(long client, long length) => new WireWriter()
         .Number(1).Number(1).Number(client).Number(0).Number(0).Number(length)

@@ -69,6 +69,17 @@ async function main () {
   assert.equal(later.text.length, 606)
   await until('equal texts', () => [ada, bob].every(({ text }) => text.toString() === later.text.toString()))
   assert.deepEqual(later.doc.getMap('m').toJSON(), { last: { count: 596 } })
+
+  // Offline edits that need several rows reach another editor as one change.
+  bob.provider.disconnect()
+  bob.text.delete(0, 6)
+  bob.text.insert(0, '😀'.repeat(1_000_000))
+  bob.doc.getMap('m').set('image', new Uint8Array(1_000_000))
+  const lengths = new Set()
+  ada.doc.on('update', () => lengths.add(`${ada.text.length} ${ada.doc.getMap('m').has('image')}`))
+  bob.provider.connect()
+  await until('the long edits', () => ada.text.toString() === bob.text.toString())
+  assert.deepEqual([...lengths], ['2000600 true'])
   process.exit(0)
 }
 

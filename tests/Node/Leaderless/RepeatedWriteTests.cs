@@ -110,6 +110,21 @@ public sealed class RepeatedWriteTests
     }
 
     [Fact]
+    public async Task Repeat_warns_if_a_replica_may_still_take_its_first_attempt()
+    {
+        await using var copies = TestCopies.Start(3);
+        copies[1].IsAway = true;
+        await AttemptAsync(copies[2], Mine, ageMs: 1);
+        await AttemptAsync(copies[3], Mine, ageMs: 2, w: 1);
+
+        await Eventually.HoldsAsync("it warns", () => HasWarned(copies[3]));
+        Assert.False(HasWarned(copies[2]));
+
+        static bool HasWarned(TestHolder node) =>
+            node.Logged.Lines.Any(line => line.Contains("n1 can't be told of the repeat", StringComparison.Ordinal));
+    }
+
+    [Fact]
     public async Task Repeat_is_remembered_through_a_restart()
     {
         await using var copies = TestCopies.Start(1);
@@ -161,11 +176,11 @@ public sealed class RepeatedWriteTests
     private static void PassHorizon(TestCopies copies) =>
         copies.Nodes.ToList().ForEach(node => node.Time.Passed = TimeSpan.FromMinutes(30));
 
-    private static Task<RowOutcome> AttemptAsync(TestHolder node, string value, long ageMs)
+    private static Task<RowOutcome> AttemptAsync(TestHolder node, string value, long ageMs, int? w = null)
     {
         var repetition = ageMs == 0 ? null : Repetition.Parse($"true; age={ageMs}; same-key");
         var attempt = WriteAttempt.Of(node.Table.Created, "k"u8.ToArray(), "key", repetition);
-        return node.WriteAsync("k", Write(value, repetition), new RowOptions { Attempt = attempt });
+        return node.WriteAsync("k", Write(value, repetition), new RowOptions(W: w) { Attempt = attempt });
     }
 
     private static WantedWrite Write(string? value, Repetition? repetition = null) => value is null

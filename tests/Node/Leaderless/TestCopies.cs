@@ -1,5 +1,4 @@
 using System.Text;
-using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node.Backups;
 using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Consensus;
@@ -125,6 +124,8 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
 
     public ShiftedTime Time { get; } = new();
 
+    public Security.LogLines Logged { get; } = new();
+
     public bool IsDiskLow { get; set; }
 
     public bool HasRoomForRepairs { get; set; } = true;
@@ -215,7 +216,7 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
             Epoch = Epoch,
             ClusterId = (ulong)Epoch,
         },
-        this, Store, Time, NullLogger.Instance);
+        this, Store, Time, Logged);
 
     public async Task StopAsync()
     {

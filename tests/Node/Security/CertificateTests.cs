@@ -166,7 +166,7 @@ public sealed class CertificateTests : IDisposable
             time.Advance(TimeSpan.FromSeconds(6));
             _ = certificates.Own;
             Assert.Contains(said, Assert.Single(log.Lines), StringComparison.Ordinal);
-            log.Lines.Clear();
+            log.Clear();
         }
 
         CertificateFiles.MakeNode(_folder, "new", ["n1"], TimeSpan.FromDays(10), _now);

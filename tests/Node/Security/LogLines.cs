@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 
 namespace RaftCluster.Tests.Node.Security;
@@ -5,7 +6,11 @@ namespace RaftCluster.Tests.Node.Security;
 /// <summary>Keeps the warnings that are logged.</summary>
 internal sealed class LogLines : ILogger
 {
-    public List<string> Lines { get; } = [];
+    private readonly ConcurrentQueue<string> _lines = new();
+
+    public List<string> Lines => [.. _lines];
+
+    public void Clear() => _lines.Clear();
 
     public IDisposable? BeginScope<TState>(TState state)
         where TState : notnull => null;
@@ -16,7 +21,7 @@ internal sealed class LogLines : ILogger
     {
         if (IsEnabled(logLevel))
         {
-            Lines.Add(formatter(state, exception));
+            _lines.Enqueue(formatter(state, exception));
         }
     }
 }

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Documents;
 using RaftCluster.StateMachine;
@@ -8,6 +9,10 @@ namespace RaftCluster.Node.Api;
 /// <summary>Gives rooms the node's tables and its log.</summary>
 internal sealed partial class RoomHost(NodeServices node) : IRoomHost
 {
+    private const int MaximumWarnedTables = 10_000;
+
+    private readonly ConcurrentDictionary<string, bool> _warnedTables = new(StringComparer.Ordinal);
+
     /// <inheritdoc/>
     public Closing? Check(DocumentName name, long term)
     {
@@ -43,6 +48,11 @@ internal sealed partial class RoomHost(NodeServices node) : IRoomHost
             Proposal.Done done => Refusals.Of(done.Outcome, change, request.Options, caller: null),
             var other => Refusals.OfProposal(other, isRepeatable: true),
         };
+        if (problem is null)
+        {
+            WarnOfEffects(name, write);
+        }
+
         return problem switch
         {
             null => null,
@@ -66,6 +76,30 @@ internal sealed partial class RoomHost(NodeServices node) : IRoomHost
             node.Consensus.Fail(failed);
         }
     }
+
+    /// <summary>Only the app knows whether these effects are wanted, so its operator is told of them.</summary>
+    private void WarnOfEffects(DocumentName name, RoomWrite write)
+    {
+        if (write.BeginsFromCopy)
+        {
+            LogCopy(node.Log, name.Name, name.Table);
+        }
+
+        if (write.DropsContent && _warnedTables.Count < MaximumWarnedTables && _warnedTables.TryAdd(name.Table, true))
+        {
+            LogDroppedContent(node.Log, name.Table, name.Name);
+        }
+    }
+
+    [LoggerMessage(31, LogLevel.Warning,
+        "The document {Name} of {Table} had no rows, and an editor has stored its copy. If it is no new document but "
+        + "a deleted one, delete it again and leave the row 'removed'")]
+    private static partial void LogCopy(ILogger logger, string name, string table);
+
+    [LoggerMessage(32, LogLevel.Warning,
+        "Folds drop the deleted content of documents in {Table}, the first of them {Name}. If the app reads old "
+        + "versions, give each document the row 'keep-versions'")]
+    private static partial void LogDroppedContent(ILogger logger, string table, string name);
 
     [LoggerMessage(3, LogLevel.Error, "A document's room failed")]
     private static partial void LogFailure(ILogger logger, Exception failure);
