@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Leaderless;
 /// <content>Why a write is not made, once the copies have told the row.</content>
 internal sealed partial class LeaderlessRows
 {
-    private RowOutcome? RefuseSuperseded(QuorumRecords gathered, RowOptions options) =>
+    private RowOutcome.Superseded? RefuseSuperseded(QuorumRecords gathered, RowOptions options) =>
         gathered.IsSuperseded || (options.Attempt is { } attempt && parts.Own.Attempts.IsSuperseded(attempt))
             ? new RowOutcome.Superseded()
             : null;

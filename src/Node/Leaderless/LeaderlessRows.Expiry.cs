@@ -37,8 +37,9 @@ internal sealed partial class LeaderlessRows
         }
 
         var (row, now) = (parts.Measures.Read(gathered.Merged), parts.Clock.Now);
-        if ((parts.RefuseDropped(table) ?? RefuseSuperseded(gathered, options) ?? TooFewToWrite(gathered, options))
-            is { } refusal)
+        var refusal = parts.RefuseDropped(table) ?? RefuseSuperseded(gathered, options);
+        refusal ??= TooFewToWrite(gathered, options);
+        if (refusal is not null)
         {
             return parts.Measures.Count(refusal);
         }

@@ -246,7 +246,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             : $"{Place(stop.Row)} {fate}, and ended it; {others} {NextStep(failure)}";
     }
 
-    private string NextStep(Exception failure) => failure switch
+    private static string NextStep(Exception failure) => failure switch
     {
         RaftClusterException { Code: "quota-exceeded" } =>
             "Raise the quota first, with 'raftctl table create TABLE --or-change' and --max-rows or --max-bytes. Then "
