@@ -19,6 +19,12 @@ public sealed class MemoryReturnTests
     public void Memory_that_a_collection_left_starts_no_other_at_once(long left, long most) =>
         Assert.Equal(most, MemoryReturn.MostResident(left, limit: 384));
 
+    [Theory]
+    [InlineData(100, 400)]
+    [InlineData(390, 422)]
+    public void Long_pause_waits_until_memory_is_nearly_gone(long left, long critical) =>
+        Assert.Equal(critical, MemoryReturn.CriticalResident(left, limit: 384));
+
     [Fact]
     public void Resident_memory_counts_bytes()
     {

@@ -14,6 +14,9 @@ public static class MemoryReturn
     /// <summary>The request of such an entry has left arrays that only a full collection frees.</summary>
     private const long LongEntry = 64 << 10;
 
+    /// <summary>A full collection takes about a tenth of a second for so many bytes of small objects.</summary>
+    private const long QuickSmallObjects = 48 << 20;
+
     private const int LargeObjectHeap = 3;
 
     private static readonly long _muchGarbage = MemoryPlan.OfProcess.Heap / 8;
@@ -25,6 +28,26 @@ public static class MemoryReturn
     private static long _garbage;
     private static long _untrimmed;
     private static long _largeObjectsLeft;
+    private static long _allocatedAtBackground;
+
+    /// <summary>
+    /// Whether a full collection stops all threads only briefly. That depends on the small objects, of which open
+    /// requests have millions. A leader that stands still for them loses its followers.
+    /// </summary>
+    private static bool IsQuick
+    {
+        get
+        {
+            var generations = GC.GetGCMemoryInfo().GenerationInfo;
+            var bytes = 0L;
+            foreach (var generation in generations[..LargeObjectHeap])
+            {
+                bytes += generation.SizeAfterBytes - generation.FragmentationAfterBytes;
+            }
+
+            return bytes <= QuickSmallObjects;
+        }
+    }
 
     private static long LargeObjects => GC.GetGCMemoryInfo().GenerationInfo[LargeObjectHeap].SizeAfterBytes;
 
@@ -33,12 +56,10 @@ public static class MemoryReturn
     /// <param name="allocated">The bytes that applying it has allocated.</param>
     internal static void After(int length, long allocated)
     {
-        if (allocated > _muchGarbage / 8 && Interlocked.Add(ref _garbage, allocated) > _muchGarbage)
-        {
-            Collect();
-        }
-        else if (length + allocated > LongEntry && NativeHeap.IsShort
-            && LargeObjects > Volatile.Read(ref _largeObjectsLeft) + (_muchGarbage / 2))
+        var isDue = (allocated > _muchGarbage / 8 && Interlocked.Add(ref _garbage, allocated) > _muchGarbage)
+            || (length + allocated > LongEntry && NativeHeap.IsShort
+                && LargeObjects > Volatile.Read(ref _largeObjectsLeft) + (_muchGarbage / 2));
+        if (isDue && IsQuick)
         {
             Collect();
         }
@@ -66,10 +87,19 @@ public static class MemoryReturn
         {
             var resident = NativeHeap.ReadResident();
             _residentLeft = Math.Min(_residentLeft, resident);
-            if (resident > MostResident(_residentLeft, 8 * _muchGarbage))
+            if (resident <= MostResident(_residentLeft, 8 * _muchGarbage))
+            {
+                return;
+            }
+
+            if (IsQuick || resident > CriticalResident(_residentLeft, 8 * _muchGarbage))
             {
                 Collect();
                 _residentLeft = NativeHeap.ReadResident();
+            }
+            else
+            {
+                CollectInBackground();
             }
         }
     }
@@ -113,6 +143,23 @@ public static class MemoryReturn
     /// <param name="left">What the last collection has left.</param>
     /// <param name="limit">The heap's limit.</param>
     internal static long MostResident(long left, long limit) => Math.Max(limit / 5 * 4, left + (limit / 12));
+
+    /// <summary>How much it may hold before even a long pause is the lesser harm: about 80 % of a container.</summary>
+    /// <param name="left">What the last collection has left.</param>
+    /// <param name="limit">The heap's limit.</param>
+    internal static long CriticalResident(long left, long limit) => Math.Max(limit / 15 * 16, left + (limit / 12));
+
+    /// <summary>Frees garbage for the heap's own use, so that it need not grow, while all threads go on.</summary>
+    private static void CollectInBackground()
+    {
+        var allocated = GC.GetTotalAllocatedBytes();
+        if (allocated > _allocatedAtBackground + _muchGarbage)
+        {
+            _allocatedAtBackground = allocated;
+            GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
+            Trim();
+        }
+    }
 
     private static void Collect()
     {

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Collections.Immutable;
 using System.Text.Json;
 using RaftCluster.StateMachine.Json;
 
@@ -7,6 +8,24 @@ namespace RaftCluster.StateMachine;
 /// <summary>Decides whether a condition is true.</summary>
 internal static class ConditionEvaluation
 {
+    /// <summary>Whether all of some conditions are true.</summary>
+    /// <param name="conditions">The conditions.</param>
+    /// <param name="rows">The rows.</param>
+    /// <param name="ranges">Decides those that are about ranges; null to walk for each.</param>
+    public static bool AreTrue(ImmutableArray<Condition> conditions, IRowLookup rows, RangeConditions? ranges)
+    {
+        foreach (var condition in conditions)
+        {
+            var holds = ranges is null || condition.End is null ? IsTrue(condition, rows) : ranges.IsTrue(condition);
+            if (!holds)
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
     public static bool IsTrue(Condition condition, IRowLookup rows)
     {
         if (condition.End is { } end)
@@ -18,7 +37,7 @@ internal static class ConditionEvaluation
                 isAny = true;
                 var holds = ReadsValue(condition)
                     ? IsTrue(condition with { Key = row.Key, End = null }, rows)
-                    : IsTrue(condition, new RowMetadata(row.Revision, row.Created, row.Version, row.Lease));
+                    : IsTrueOf(condition, row);
                 if (!holds)
                 {
                     return false;
@@ -41,7 +60,16 @@ internal static class ConditionEvaluation
         return IsTrue(condition, rows.Look(condition.Table, condition.Key.Span));
     }
 
-    private static bool ReadsValue(Condition condition) => condition.Subject
+    /// <summary>Whether a condition is true of one row of its range.</summary>
+    public static bool IsTrueOf(Condition condition, Row row) => condition.Subject switch
+    {
+        ConditionSubject.Value => HasValue(condition, row),
+        ConditionSubject.Amount => HasAmount(condition, row),
+        ConditionSubject.Column or ConditionSubject.ColumnOr => HasColumn(condition, row),
+        _ => IsTrue(condition, new RowMetadata(row.Revision, row.Created, row.Version, row.Lease)),
+    };
+
+    public static bool ReadsValue(Condition condition) => condition.Subject
         is ConditionSubject.Value or ConditionSubject.Amount or ConditionSubject.Column or ConditionSubject.ColumnOr;
 
     private static bool IsTrue(Condition condition, RowMetadata held)

@@ -10,22 +10,23 @@ internal static class Decisions
 {
     /// <summary>Decides those that the branch will reach.</summary>
     /// <returns>The decisions in the order in which the operations are done; null when nothing is nested.</returns>
-    public static Queue<bool>? Of(ImmutableArray<Operation> branch, Overlay rows)
+    public static Queue<bool>? Of(ImmutableArray<Operation> branch, Overlay rows, RangeConditions? ranges)
     {
         Queue<bool>? decisions = null;
-        Add(branch, rows, ref decisions);
+        Add(branch, rows, ranges, ref decisions);
         return decisions;
     }
 
-    private static void Add(ImmutableArray<Operation> branch, Overlay rows, ref Queue<bool>? decisions)
+    private static void Add(
+        ImmutableArray<Operation> branch, Overlay rows, RangeConditions? ranges, ref Queue<bool>? decisions)
     {
         foreach (var operation in branch)
         {
             if (operation is Operation.Choose choose)
             {
-                var succeeded = choose.If.All(condition => ConditionEvaluation.IsTrue(condition, rows));
+                var succeeded = ConditionEvaluation.AreTrue(choose.If, rows, ranges);
                 (decisions ??= []).Enqueue(succeeded);
-                Add(succeeded ? choose.Then : choose.Else, rows, ref decisions);
+                Add(succeeded ? choose.Then : choose.Else, rows, ranges, ref decisions);
             }
         }
     }

@@ -27,10 +27,11 @@ internal static class TransactionEvaluation
             }
         }
 
-        var succeeded = transaction.If.All(condition => ConditionEvaluation.IsTrue(condition, rows));
+        var ranges = RangeConditions.Of(transaction, rows);
+        var succeeded = ConditionEvaluation.AreTrue(transaction.If, rows, ranges);
         var branch = succeeded ? transaction.Then : transaction.Else;
         var results = ImmutableArray.CreateBuilder<OperationResult>(branch.Length);
-        var context = new OperationContext(rows, guards, fences, shared, Decisions.Of(branch, rows));
+        var context = new OperationContext(rows, guards, fences, shared, Decisions.Of(branch, rows, ranges));
         foreach (var operation in branch)
         {
             if (context.TryDo(operation) is { } result)

@@ -1,0 +1,131 @@
+using System.Collections.Immutable;
+
+namespace RaftCluster.StateMachine;
+
+/// <summary>
+/// Decides all conditions of a transaction that are about ranges, in one walk over their rows. A short request can
+/// name the same rows in hundreds of conditions, and every write of the cluster waits while they are decided.
+/// </summary>
+/// <remarks>All conditions, the nested ones too, see the rows as they are before the first operation.</remarks>
+internal sealed class RangeConditions
+{
+    private readonly List<Condition> _conditions;
+    private readonly IRowLookup _rows;
+
+    /// <summary>Whether a condition holds for all of its rows so far. One that has met no row is absent.</summary>
+    private Dictionary<Condition, bool>? _holds;
+
+    private RangeConditions(List<Condition> conditions, IRowLookup rows)
+    {
+        _conditions = conditions;
+        _rows = rows;
+    }
+
+    /// <summary>Collects those of a transaction; null when it has fewer than two, which can share nothing.</summary>
+    public static RangeConditions? Of(Transaction transaction, IRowLookup rows)
+    {
+        List<Condition>? found = null;
+        Collect(transaction.If, transaction.Then, transaction.Else, ref found);
+        return found is { Count: > 1 } ? new RangeConditions(found, rows) : null;
+    }
+
+    /// <summary>Whether one of them is true. The first call decides them all.</summary>
+    public bool IsTrue(Condition condition)
+    {
+        _holds ??= DecideAll();
+        return _holds.TryGetValue(condition, out var holds)
+            ? holds
+            : ConditionEvaluation.IsTrue(condition with { End = null }, _rows);
+    }
+
+    private static void Collect(
+        ImmutableArray<Condition> conditions,
+        ImmutableArray<Operation> then,
+        ImmutableArray<Operation> otherwise,
+        ref List<Condition>? found)
+    {
+        foreach (var condition in conditions)
+        {
+            if (condition.End is not null)
+            {
+                (found ??= []).Add(condition);
+            }
+        }
+
+        Collect(then, ref found);
+        Collect(otherwise, ref found);
+    }
+
+    private static void Collect(ImmutableArray<Operation> branch, ref List<Condition>? found)
+    {
+        foreach (var operation in branch)
+        {
+            if (operation is Operation.Choose choose)
+            {
+                Collect(choose.If, choose.Then, choose.Else, ref found);
+            }
+        }
+    }
+
+    private static bool Covers(Condition condition, ReadOnlySpan<byte> key)
+    {
+        var end = condition.End!.Value.Span;
+        return condition.Key.Span.SequenceCompareTo(key) <= 0 && (end.IsEmpty || key.SequenceCompareTo(end) < 0);
+    }
+
+    /// <summary>Cuts each table at the bounds of its conditions, so that a part's rows have the same ones.</summary>
+    private Dictionary<Condition, bool> DecideAll()
+    {
+        var holds = new Dictionary<Condition, bool>(ReferenceEqualityComparer.Instance);
+        foreach (var table in _conditions.GroupBy(static condition => condition.Table, StringComparer.Ordinal))
+        {
+            var bounds = table.Select(static condition => condition.End!.Value).Where(static end => !end.IsEmpty)
+                .Concat(table.Select(static condition => condition.Key)).ToList();
+            bounds.Sort(static (left, right) => left.Span.SequenceCompareTo(right.Span));
+            for (var at = 0; at < bounds.Count; at++)
+            {
+                var isLast = at == bounds.Count - 1;
+                var part = new KeyRange(bounds[at], isLast ? default : bounds[at + 1]);
+                if (isLast || !part.Start.Span.SequenceEqual(part.End.Span))
+                {
+                    var open = table.Where(one => Covers(one, part.Start.Span) && holds.GetValueOrDefault(one, true));
+                    Decide(table.Key, part, [.. open], holds);
+                }
+            }
+        }
+
+        return holds;
+    }
+
+    private void Decide(string table, KeyRange part, List<Condition> open, Dictionary<Condition, bool> holds)
+    {
+        if (open.Count == 0)
+        {
+            return;
+        }
+
+        var hasRows = false;
+        foreach (var row in _rows.Walk(table, part, withValues: open.Exists(ConditionEvaluation.ReadsValue)))
+        {
+            hasRows = true;
+            for (var at = open.Count - 1; at >= 0; at--)
+            {
+                if (!ConditionEvaluation.IsTrueOf(open[at], row))
+                {
+                    holds[open[at]] = false;
+                    open.RemoveAt(at);
+                }
+            }
+
+            if (open.Count == 0)
+            {
+                return;
+            }
+        }
+
+        if (hasRows)
+        {
+            open.ForEach(condition => holds[condition] = true);
+        }
+    }
+}
