@@ -25,7 +25,7 @@ internal static class Figures
     /// <summary>While these are in force, the nodes they meet count for no majority.</summary>
     private static readonly HashSet<string> _takesNodes =
     [
-        "old-copy",
+        "old-copy", "old-disk",
         "kill-leader", "kill-follower", "pause-leader", "pause-follower", "isolate-leader", "depose-leader", "halves", "deaf-leader", "mute-leader", "bridge", "ring",
         "rolling-restart", "snapshot", "membership", "overlapping-changes", "old-folder",
         "bit-rot", "lose-disk", "lose-copy", "stale-copy", "crash-at-call", "unplug", "disk-error", "disk-full", "power-one",

@@ -35,7 +35,7 @@ internal static class ViewCheck
     /// <summary>A member that is removed and joins anew, or loses its disk, has no term yet. An old folder has an old one.</summary>
     private static bool IsMembership(FaultRecord fault) =>
         fault.Fault is "membership" or "overlapping-changes" or "lose-disk" or "lose-disk-paused" or "lose-disk-isolated"
-            or "old-folder";
+            or "old-folder" or "old-disk";
 
     private static IEnumerable<Violation> States(IEnumerable<ViewRecord> views)
     {

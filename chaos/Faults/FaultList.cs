@@ -44,7 +44,7 @@ internal static class FaultList
         new MembershipFault("membership", "a fresh node joins and gets a vote; a member is removed and joins anew with an empty disk; the fresh one goes"),
         new MembershipFault(
             "overlapping-changes", "a voter is demoted and a node joins while another voter is rebuilt", overlaps: true),
-        new OldFolderFault("old-folder", "a node starts on an old copy of its log, vote and rows", withReplicas: false),
+        new OldFolderFault("old-folder", "a node starts on an old copy of its log, vote and rows"),
         new CompactFault("compact", "old history is dropped"),
         new BitRotFault("bit-rot", "bits of a stopped node's log and rows turn"),
         new LostDiskFault("lose-disk", "a node comes back with an empty data folder", isWhole: true),
@@ -54,6 +54,7 @@ internal static class FaultList
             "lose-disk-isolated", "a leader that was cut off meets a node that has lost its disk since", pauses: false),
         new LostDiskFault("lose-copy", "a node comes back without its copy of the tables without a leader, and is cut off at first", isWhole: false),
         new OldCopyFault("old-copy", "a node starts on an old copy of its tables without a leader, after deletes"),
+        new OldCopyFault("old-disk", "a node starts on an old copy of its whole folder, after deletes", isWhole: true),
         new StaleCopyFault("stale-copy", "a node misses writes without a leader, and is cut off at first when it comes back"),
         new PartialWriteFault("partial-write", "a write without a leader reaches one copy; majorities with and without that copy are read"),
         new LateCopyFault("late-copy", "frames between copies arrive when their rows are deleted and forgotten"),

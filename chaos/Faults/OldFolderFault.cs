@@ -5,8 +5,7 @@ namespace RaftCluster.Chaos.Faults;
 /// <summary>A node's data folder is copied. The node serves on, and then it is started on the copy, without a word.</summary>
 /// <param name="name">Its name.</param>
 /// <param name="what">What it does.</param>
-/// <param name="withReplicas">Whether the folder of the tables without a leader is set back too.</param>
-internal sealed class OldFolderFault(string name, string what, bool withReplicas) : Fault(name, what)
+internal sealed class OldFolderFault(string name, string what) : Fault(name, what)
 {
     private const string Replicas = "leaderless";
 
@@ -66,7 +65,7 @@ internal sealed class OldFolderFault(string name, string what, bool withReplicas
     }
 
     /// <summary>Waits until an entry is applied that no log had when the node ended.</summary>
-    private static async Task<bool> CommitsWithoutAsync(FaultContext context, NodeProcess node)
+    public static async Task<bool> CommitsWithoutAsync(FaultContext context, NodeProcess node)
     {
         var others = context.Nodes.Where(other => other != node).ToList();
         Task<NodeView?[]> LookAsync() => Task.WhenAll(others.Select(other => NodeView.OfAsync(other, NodeView.Short)));
@@ -76,9 +75,9 @@ internal sealed class OldFolderFault(string name, string what, bool withReplicas
             && await Until.IsAsync(_bound, async () => (await LookAsync()).Any(view => view?.Applied > last));
     }
 
-    private async Task SetBackAsync(string data, string copy)
+    private static async Task SetBackAsync(string data, string copy)
     {
-        bool IsSetBack(string entry) => withReplicas || !Path.GetFileName(entry).StartsWith(Replicas, StringComparison.Ordinal);
+        static bool IsSetBack(string entry) => !Path.GetFileName(entry).StartsWith(Replicas, StringComparison.Ordinal);
 
         await Tool.RunAsync("rm", ["-rf", .. Directory.GetFileSystemEntries(data).Where(IsSetBack)]);
         await Tool.RunAsync("cp", ["-a", .. Directory.GetFileSystemEntries(copy).Where(IsSetBack), data]);

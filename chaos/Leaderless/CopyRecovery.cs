@@ -21,7 +21,7 @@ internal sealed class CopyRecovery(FaultContext context, Random chance) : IAsync
 
     private readonly List<NodeProcess> _started = [];
 
-    /// <summary>Does it, if the run has used such tables and the fault old-copy. All nodes have agreed and stopped.</summary>
+    /// <summary>Does it after a run that has set such tables back. All nodes have agreed and stopped.</summary>
     /// <exception cref="HarnessException">The recovered cluster does not answer as it should.</exception>
     public async Task RunAsync()
     {
@@ -32,7 +32,7 @@ internal sealed class CopyRecovery(FaultContext context, Random chance) : IAsync
             .ToDictionary(read => read.Key, read => read.Result);
         if (audited.Count == 0 || context.Nodes.Count < 3 || context.Rotten is not null
             || context.Nodes.Any(node => node.IsUp)
-            || !context.Journal.Records.Any(record => record is FaultRecord { Fault: "old-copy" }))
+            || !context.Journal.Records.Any(record => record is FaultRecord { Fault: "old-copy" or "old-disk" }))
         {
             return;
         }

@@ -9,7 +9,10 @@ namespace RaftCluster.Chaos.Leaderless;
 /// A node's folder of the tables without a leader is copied, and some of its rows are deleted. Then the node starts on
 /// the copy: at once, or when the tombstones are forgotten.
 /// </summary>
-internal sealed class OldCopyFault(string name, string what) : Fault(name, what)
+/// <param name="name">Its name.</param>
+/// <param name="what">What it does.</param>
+/// <param name="isWhole">Whether the log, the vote and the other rows are set back too, as by a snapshot.</param>
+internal sealed class OldCopyFault(string name, string what, bool isWhole = false) : Fault(name, what)
 {
     private const int Rows = 8;
 
@@ -27,11 +30,12 @@ internal sealed class OldCopyFault(string name, string what) : Fault(name, what)
     public override async Task RunAsync(FaultContext context, Random chance, TimeSpan hold, FaultReport report)
     {
         var node = context.Nodes[chance.Next(context.Nodes.Count)];
-        var folder = Path.Combine(context.Group.DataOf(node), "leaderless");
+        var replicas = Path.Combine(context.Group.DataOf(node), "leaderless");
+        var folder = isWhole ? context.Group.DataOf(node) : replicas;
 
         // It takes all nodes, since the old folder is noticed only by those that remember a later state.
         using var claim = context.Claim(context.Nodes);
-        if (claim is null || context.Rotten is not null || !Directory.Exists(folder))
+        if (claim is null || context.Rotten is not null || !Directory.Exists(replicas))
         {
             report.Skip("a node is in another fault's hands, a disk can't be trusted, or there is no such folder");
             return;
@@ -48,10 +52,19 @@ internal sealed class OldCopyFault(string name, string what) : Fault(name, what)
         await context.HoldAsync(chance.Next(2) == 0 ? hold : _forgotten);
 
         await KillAsync(node);
-        Directory.Delete(folder, recursive: true);
-        await Tool.RunAsync("mv", old, folder);
-        await Tool.RunAsync("sync", "-f", folder);
-        report.TookEffect($"{node.Id} started on an old copy of its replicas");
+        if (!isWhole || await OldFolderFault.CommitsWithoutAsync(context, node))
+        {
+            Directory.Delete(folder, recursive: true);
+            await Tool.RunAsync("mv", old, folder);
+            await Tool.RunAsync("sync", "-f", folder);
+            report.TookEffect($"{node.Id} started on an old copy of its {(isWhole ? "disk" : "replicas")}");
+        }
+        else
+        {
+            Directory.Delete(old, recursive: true);
+            report.Skip("the others committed nothing by themselves");
+        }
+
         node.Start();
         if (!await Until.IsAsync(_bound, () => IsBackAsync(node)))
         {

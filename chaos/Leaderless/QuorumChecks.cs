@@ -108,7 +108,7 @@ internal static class QuorumChecks
             write.Begin < fault.End,
         // A member that leaves delivers first, unless it can't be reached.
         "membership" => write.Begin < fault.End && faults.Any(fault.Overlaps),
-        "old-copy" => write.Begin < fault.End,
+        "old-copy" or "old-disk" => write.Begin < fault.End,
         _ => false,
     };
 }

@@ -9,7 +9,7 @@ internal static class Schedule
     private const double Overlap = 0.35;
 
     /// <summary>So often each of the faults that end everything comes in a turn of all faults, when cycles are asked for.</summary>
-    private static readonly Dictionary<string, int> _cycles = new() { ["kill-all"] = 17, ["power-all"] = 12 };
+    private static readonly Dictionary<string, int> _cycles = new() { ["kill-all"] = 26, ["power-all"] = 18 };
 
     private static readonly TimeSpan _calm = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan _cycle = TimeSpan.FromSeconds(2);
