@@ -40,6 +40,12 @@ public static class EntryFormats
     /// <summary>The oldest format whose readers stamp a site's writes with its spare origin.</summary>
     public const byte OfSpareOrigin = 6;
 
+    /// <summary>The oldest format whose readers know that a shared row's version may be on a client's lease.</summary>
+    public const byte OfHeldVersions = 6;
+
+    /// <summary>The oldest format that has <see cref="Operation.Patch.MaxItems"/>.</summary>
+    public const byte OfBoundedPatches = 6;
+
     /// <summary>The oldest format whose readers know the roles and the passwords of tokens.</summary>
     public const byte OfRoles = 5;
 

@@ -39,8 +39,9 @@ internal static class Fields
 
     public static string ReadColumn(this scoped ref SpanReader reader) => reader.Text(FieldLimits.MaximumColumnLength, "column");
 
-    public static void WriteFlags(this ByteWriter writer, bool first, bool second = false, bool third = false) =>
-        writer.U8((byte)((first ? 1 : 0) | (second ? 2 : 0) | (third ? 4 : 0)));
+    public static void WriteFlags(
+        this ByteWriter writer, bool first, bool second = false, bool third = false, bool fourth = false) =>
+        writer.U8((byte)((first ? 1 : 0) | (second ? 2 : 0) | (third ? 4 : 0) | (fourth ? 8 : 0)));
 
     public static byte ReadFlags(this scoped ref SpanReader reader, int known)
     {

@@ -59,6 +59,15 @@ public sealed class SiteReportTests
     }
 
     [Fact]
+    public void List_and_doctor_show_the_warnings_of_the_leader()
+    {
+        var sites = new SiteList { Items = [new SiteInfo { Name = "us" }], Warnings = ["the site us was set back"] };
+        Assert.Equal("warning: the site us was set back", SiteCommand.Lines(sites).Last());
+        var finding = Assert.Single(SiteChecks.Of(sites), static one => one.Severity == Severity.Warning);
+        Assert.Equal("the site us was set back", finding.What);
+    }
+
+    [Fact]
     public void Doctor_warns_of_the_link_the_backlog_and_the_clock() => Assert.Equal(
         ["the link to us waits: it refuses", "us has not confirmed the last 40s", "the clock of us is 2s ahead"],
         SiteChecks.Of(_sites).Where(finding => finding.Severity == Severity.Warning).Select(finding => finding.What.Split(',')[0]));

@@ -30,6 +30,8 @@ internal static class SiteChecks
         findings.AddRange(sites.Unlinked.Select(static name => Warning(
             $"tables are shared with {name}, which is not linked, so their tombstones are kept",
             $"Link it with 'raftctl site add {name} URL'. If it is lost for good: raftctl site remove {name} --lost")));
+        findings.AddRange(sites.Warnings.Select(
+            static warning => Warning(warning, "See 'Shared tables' in docs/known-issues.md")));
         if (sites.Conflicts > 0)
         {
             findings.Add(new Finding(Severity.Note, "conflicts", null, $"rows with several versions: {sites.Conflicts}", "raftctl conflict list TABLE --open"));

@@ -24,6 +24,9 @@ public sealed record SiteList
     /// <summary>Sites that tables are shared with, and that are not linked.</summary>
     public IReadOnlyList<string> Unlinked { get => field ?? []; init; }
 
+    /// <summary>Risks for shared rows that stop no link, each as a sentence with what to do.</summary>
+    public IReadOnlyList<string> Warnings { get => field ?? []; init; }
+
     /// <summary>The others, by name.</summary>
     public IReadOnlyList<SiteInfo> Items { get => field ?? []; init; }
 }

@@ -137,7 +137,9 @@ internal abstract record Result
     public sealed record SitePageRead(SitePage Page, IEnumerable<ReadOnlyMemory<byte>>? Rest) : Result;
 
     /// <summary>The linked sites, those that only tables name, and the numbers of open and lost conflicts.</summary>
-    public sealed record SitesListed(long Revision, OwnSite? Own, List<SiteStatus> Linked, List<string> Unlinked, long Open, long Lost) : Result;
+    public sealed record SitesListed(
+        long Revision, OwnSite? Own, List<SiteStatus> Linked, List<string> Unlinked, long Open, long Lost,
+        List<SiteWarning> Warnings) : Result;
 
     /// <summary>The versions of a row. Only that of a shared table has a revision.</summary>
     public sealed record VersionsFound(Table Table, ShownConflict Row, long? RowRevision = null) : Result;

@@ -56,12 +56,15 @@ internal static class RoomForWrites
             return full.Detail;
         }
 
-        // A little more than its turn counts, so that no link stages changes in vain.
-        return (EntryCost.PerMergedByte + 1) * bytes > node.Consensus.MostCost
+        return bytes > MaxMerge(node)
             ? $"the disks have too little room. A transaction has {ByteSize.Show(bytes)} or more with the rows that it "
                 + "replaces, and needs 14 times as much free, beside the working room: give the disks more room"
             : null;
     }
+
+    /// <summary>The bytes from another site that the disks can take at once.</summary>
+    /// <remarks>A little less than its turn allows, so that no link stages changes in vain.</remarks>
+    public static long MaxMerge(NodeServices node) => node.Consensus.MostCost / (EntryCost.PerMergedByte + 1);
 
     /// <summary>The refusal of a write that a disk had no room for at its turn.</summary>
     public static Problem RefusalOf(Proposal.NoRoom full)

@@ -63,6 +63,15 @@ internal sealed class LeaseBook
         }
     }
 
+    /// <summary>Lets a lease never run out, because another site counts its time. It shows a full term.</summary>
+    public void Pin(long id, long created)
+    {
+        if (_leases.TryGetValue(id, out var lease) && lease.Created == created)
+        {
+            lease.Holds++;
+        }
+    }
+
     /// <summary>The lease is no more.</summary>
     /// <returns>False when that is long known, and another one may have its id.</returns>
     public bool Remove(long id, long created)

@@ -27,7 +27,17 @@ public sealed partial class LeaseKeeper
     {
         lock (_gate)
         {
-            _tenure?.Book.Renew(id, created, TimeSpan.FromMilliseconds(ttlMs), Now + TimeSpan.FromMilliseconds(leftMs));
+            var term = TimeSpan.FromMilliseconds(ttlMs);
+            if (leftMs == ExpiryLeases.Unlimited)
+            {
+                _tenure?.Book.Add(id, created, term, Now);
+                _tenure?.Book.Pin(id, created);
+            }
+            else
+            {
+                _tenure?.Book.Renew(id, created, term, Now + TimeSpan.FromMilliseconds(leftMs));
+            }
+
             Arm();
         }
     }

@@ -2,6 +2,7 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consistency;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Leases;
+using RaftCluster.StateMachine.Sites;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Leases;
@@ -198,14 +199,17 @@ public sealed partial class LeaseKeeper : ILeaseListener, IAsyncDisposable
     private void Load(Tenure tenure)
     {
         List<(long, long, TimeSpan)> leases;
+        List<(long Id, long Created, Expiry Expiry)> proxies;
         using (var view = _store.Read())
         {
             leases = LeaseRecord.Lengths(view);
+            proxies = [.. ExpiryLeases.Proxies(view)];
         }
 
         lock (_gate)
         {
             tenure.Load(leases, Now);
+            proxies.ForEach(proxy => tenure.Book.Pin(proxy.Id, proxy.Created));
             Arm();
         }
     }

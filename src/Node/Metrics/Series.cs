@@ -163,6 +163,12 @@ internal static class Series
     public static readonly SeriesDefinition SiteBacklogUse = Gauge("raftcluster_site_backlog_ratio", "The age of the oldest revision that another site has not confirmed, as a part of --site-backlog; leader only.", Sites, "site");
     public static readonly SeriesDefinition SiteClockOffset = Gauge("raftcluster_site_clock_offset_seconds", "How far the clock of another site is ahead of this cluster's; leader only.", Sites, "site");
     public static readonly SeriesDefinition SiteWaiting = Gauge("raftcluster_site_waiting", "1 while the link to another site waits, by why; leader only.", Sites, "site", "reason");
+    public static readonly SeriesDefinition SiteWarning = Gauge(
+        "raftcluster_site_warning",
+        "1 while a site puts shared rows at risk: old-version, history-ahead, set-back or gap; leader only.",
+        3 * (Sites + 1),
+        "site",
+        "kind");
     public static readonly SeriesDefinition SubscriptionState = Gauge(
         "raftcluster_subscription_state",
         "1 for the state of a subscription: active, paused or lost; leader only.",

@@ -29,6 +29,11 @@ internal sealed class SitesCollector(Func<SiteKeeper?> sites, IStateMachine stor
                     sheet.Set(Series.SiteWaiting, 1, site.Name, LinkFault.NameOf(fault.Reason));
                 }
             }
+
+            foreach (var warning in keeper.Warnings.Find(rows))
+            {
+                sheet.Set(Series.SiteWarning, 1, warning.Site, warning.Kind);
+            }
         }
 
         var shared = store.Conflicts;

@@ -12,6 +12,9 @@ internal static class HeardChanges
     /// <summary>How far another site's times may be ahead: its writes would win for as long.</summary>
     public static readonly TimeSpan MostAhead = TimeSpan.FromSeconds(60);
 
+    /// <summary>A time in the year 2250. Sums number their parts by the time and ten further bits.</summary>
+    private const long MaximumTime = 8_836_000_000_000_000;
+
     /// <summary>Parts a list of changes.</summary>
     /// <exception cref="LinkFault">It is none.</exception>
     public static List<SiteChange> ListOf(ReadOnlyMemory<byte> changes) =>
@@ -21,9 +24,10 @@ internal static class HeardChanges
     /// <param name="change">The change.</param>
     /// <param name="table">Its table, as it is defined here.</param>
     /// <param name="now">This cluster's clock, in microseconds since 1970.</param>
+    /// <param name="rows">A read view.</param>
     /// <exception cref="LinkFault">It can't be a row of that table, or its time is too far ahead.</exception>
     /// <exception cref="JsonException">Its value is no JSON.</exception>
-    public static SharedRecord Check(in SiteChange change, Table table, long now)
+    public static SharedRecord Check(in SiteChange change, Table table, long now, IRowReader rows)
     {
         var record = Parse(change.Record, SharedRecord.Read);
         var row = record.Versions;
@@ -36,10 +40,18 @@ internal static class HeardChanges
             throw new LinkFault(LinkReason.Malformed, $"it tells of a row of {change.Table} that can't be one");
         }
 
-        if ((SharedRows.LatestIn(row.Seen) - now) / 1_000_000 is var ahead && ahead > MostAhead.TotalSeconds)
+        var latest = SharedRows.LatestIn(row.Seen);
+        var ahead = (latest - now) / 1_000_000;
+
+        // Once the sender's clock is right, to wait would only put off the same result.
+        if (ahead > MostAhead.TotalSeconds && (latest > MaximumTime || !PageFormats.AcceptsFutureTimes(rows)))
         {
+            var remedy = latest > MaximumTime
+                ? "Follow 'A clock was far ahead' in docs/sites.md"
+                : "The link goes on when all sites have state version 6, or when that time has come";
             throw new LinkFault(
-                LinkReason.Clock, $"it has a write of {change.Table} whose time is {ahead} s ahead: a clock is wrong, or was. The link goes on when that time has come");
+                LinkReason.Clock,
+                $"it has a write of {change.Table} whose time is {ahead} s ahead: a clock is wrong, or was. {remedy}");
         }
 
         foreach (var version in row.Versions)
@@ -56,9 +68,9 @@ internal static class HeardChanges
     }
 
     /// <summary>Reads one change in the copy of a table, as <see cref="Check"/> does.</summary>
-    public static SharedRecord CheckCopied(in SiteChange change, Table table, long now) =>
+    public static SharedRecord CheckCopied(in SiteChange change, Table table, long now, IRowReader rows) =>
         change.Table == table.Name && change.Kind is SiteChangeKind.Row or SiteChangeKind.Lost
-            ? Check(change, table, now)
+            ? Check(change, table, now, rows)
             : throw new LinkFault(
                 LinkReason.Malformed, $"it tells of rows of {change.Table} in the copy of {table.Name}");
 
@@ -103,7 +115,7 @@ internal static class HeardChanges
         return !isForgotten && mine.Lacks(theirs);
     }
 
-    /// <summary>Whether the row here has the same versions, and no deadline yet. Sites of 0.2.0 told none.</summary>
+    /// <summary>Whether the row here has the same versions, and no deadline yet. Older sites told none.</summary>
     public static bool LacksOnlyDeadline(IRowReader rows, Table table, SharedRecord theirs)
     {
         var mine = SharedRows.Read(rows, table.Name, theirs.Key, rows.Position.Revision, table.Definition.Sharing.Base);

@@ -50,7 +50,7 @@ internal sealed class HeardPage(LocalSite local, OwnSite own, List<LinkedTable> 
             }
             else if (_tables.TryGetValue(change.Table, out var table))
             {
-                var record = HeardChanges.Check(change, table, now);
+                var record = HeardChanges.Check(change, table, now, rows);
                 IsAwaited |= !table.Definition.Homes.IsEmpty;
                 if (table.Definition.Sites.Length == 2 || HeardChanges.IsNew(rows, table, change.Kind, record))
                 {

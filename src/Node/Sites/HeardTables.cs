@@ -125,14 +125,22 @@ internal sealed class HeardTables(LocalSite local)
     /// <summary>
     /// The other site sees only that writes are from the future. This one knows that all its later writes will be.
     /// </summary>
-    private LinkFault? FindTimeAhead(List<LinkedTable> tables) =>
-        tables.Count > 0 && (local.Store.Applied.Time - local.Now) / 1_000_000 is var ahead
-            && ahead > HeardChanges.MostAhead.TotalSeconds
-            ? new LinkFault(
+    private LinkFault? FindTimeAhead(List<LinkedTable> tables)
+    {
+        var ahead = (local.Store.Applied.Time - local.Now) / 1_000_000;
+        if (tables.Count == 0 || ahead <= HeardChanges.MostAhead.TotalSeconds)
+        {
+            return null;
+        }
+
+        using var rows = local.Store.Read();
+        return PageFormats.AcceptsFutureTimes(rows)
+            ? null
+            : new LinkFault(
                 LinkReason.Clock,
-                $"it takes no writes of this site, whose history is {ahead} s ahead of its clock: wait for as long, "
-                + "or follow 'A clock was far ahead' in docs/sites.md")
-            : null;
+                $"it takes no writes of this site, whose history is {ahead} s ahead of its clock: upgrade all sites "
+                + "and run 'raftctl upgrade finish' at each, or follow 'A clock was far ahead' in docs/sites.md");
+    }
 
     private bool IsAgreed(Table? known, TableDefinition theirs) =>
         known is not null && _agreed.TryGetValue(known.Name, out var agreed) && agreed.Revision == known.Revision

@@ -17,6 +17,12 @@ internal sealed record LinkState(LinkFault? Fault, long Whole)
     /// <summary>How far its clock is ahead of this cluster's; null before it answered.</summary>
     public TimeSpan? ClockOffset { get; init; }
 
+    /// <summary>How far the time of its history is ahead of its own clock.</summary>
+    public TimeSpan HistoryAhead { get; init; }
+
+    /// <inheritdoc cref="PageHead.MaxWeight"/>
+    public long? MaxWeight { get; init; }
+
     /// <summary>How many of its revisions were not looked at yet.</summary>
     public long Behind { get; init; }
 

@@ -33,6 +33,9 @@ internal sealed record LocalSite(
     /// <inheritdoc cref="Leases.LeaseKeeper.IsKeptAlive"/>
     public Func<long, bool> IsKeptAlive { get; init; } = static _ => false;
 
+    /// <summary>The revision that this node had applied when it began to lead.</summary>
+    public Func<long> LeadsSince { get; init; } = static () => 0;
+
     /// <inheritdoc cref="LostVersions.IsDiskLow"/>
     public Func<bool> IsDiskLow { get; init; } = static () => false;
 
@@ -135,14 +138,12 @@ internal sealed record LocalSite(
     public Task WriteOriginAsync(Transaction transaction, CancellationToken stop) =>
         ProposeAsync(transaction, EntryFormats.OfSpareOrigin, stop);
 
-    /// <summary>
-    /// Has entries applied by the second rules from now on. Nodes of older versions can't apply this one.
-    /// </summary>
-    public Task TakeSecondRulesAsync(CancellationToken stop)
+    /// <summary>Has entries applied by later rules from now on. Nodes of older versions can't apply this one.</summary>
+    public Task TakeRulesAsync(int rules, CancellationToken stop)
     {
         using var rows = Store.Read();
-        return ProposeAsync(
-            (OwnSite.Read(rows)! with { Rules = 2 }).ToReplace(rows), EntryFormats.OfSharedExpiry, stop);
+        var format = rules > 2 ? EntryFormats.OfHeldVersions : EntryFormats.OfSharedExpiry;
+        return ProposeAsync((OwnSite.Read(rows)! with { Rules = rules }).ToReplace(rows), format, stop);
     }
 
     private async Task<long> ProposeAsync(Transaction transaction, byte format, CancellationToken stop, long weight = 0)

@@ -39,9 +39,13 @@ internal sealed class OwnHistory(LocalSite local)
         Transaction naming;
         using (var rows = local.Store.Read())
         {
-            naming = OwnSite.Read(rows) is { } present && present.Id == own.Id
-                ? OwnSite.For(own.Name, present.Cluster, present with { Cluster = ~present.Cluster }).ToReplace(rows)
-                : throw new LinkFault(LinkReason.Starting, "this site has taken a new id meanwhile");
+            if (OwnSite.Read(rows) is not { } present || present.Id != own.Id)
+            {
+                throw new LinkFault(LinkReason.Starting, "this site has taken a new id meanwhile");
+            }
+
+            var former = present with { Cluster = ~present.Cluster, SetBackTime = local.Now };
+            naming = OwnSite.For(own.Name, present.Cluster, former).ToReplace(rows);
         }
 
         await HomeKeeper.HoldAsync(local, stop);

@@ -11,13 +11,29 @@ internal static class PageFormats
     /// <summary>A site takes it from state version 5 on.</summary>
     public const byte Second = 2;
 
+    /// <summary>A site takes it from state version 6 on.</summary>
+    public const byte Third = 3;
+
     private const int StateVersionOfSecond = 5;
 
     /// <summary>
     /// The newest format under a state version. A site announces that of its cluster, and not that of its programs:
     /// otherwise a page from another site would raise the state version here, and close the way back.
     /// </summary>
-    public static byte OfNode(int stateVersion) => stateVersion >= StateVersionOfSecond ? Second : First;
+    public static byte OfNode(int stateVersion) => stateVersion switch
+    {
+        >= EntryFormats.OfHeldVersions => Third,
+        StateVersionOfSecond => Second,
+        _ => First,
+    };
+
+    /// <summary>Whether this site takes writes whose times are in the future.</summary>
+    /// <remarks>Its later writes of those rows get such times too, and an older site would stop at them.</remarks>
+    public static bool AcceptsFutureTimes(IRowReader rows)
+    {
+        var (own, others) = SiteRow.ReadAll(rows);
+        return own?.Format >= Third && others.All(static site => site.Format >= Third);
+    }
 
     /// <summary>
     /// The newest format that all these sites take. A site that was never heard counts as an old one.

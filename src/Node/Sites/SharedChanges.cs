@@ -326,7 +326,7 @@ internal sealed class SharedChanges
     }
 
     /// <summary>
-    /// A row that is older than the sharing, or than the second rules, has its deadline in its lease alone.
+    /// A row that is older than the sharing, or than the rules, has its expiry in its lease alone.
     /// </summary>
     private SharedRecord WithLease(SharedRecord record, Row? row, long revision)
     {
@@ -337,8 +337,15 @@ internal sealed class SharedChanges
             return record;
         }
 
-        var expiry = ExpiryLeases.ExpiryOf(row.Lease, LeaseRecord.Read(lease.Value.Span), _head.Clock);
-        return record with { Expiries = record.Expiries.With(record.Versions.Newest!.Stamp, expiry) };
+        var found = LeaseRecord.Read(lease.Value.Span);
+        var expiries = record.Expiries.With(
+            record.Versions.Newest!.Stamp, ExpiryLeases.ExpiryOf(row.Lease, found, _head.Clock));
+        if (_head.Site.Format >= PageFormats.Third)
+        {
+            expiries = expiries.WithRow(record.Versions, ExpiryLeases.HeldBy(_head.Site.Name, row.Lease, found));
+        }
+
+        return record with { Expiries = expiries };
     }
 
     private SitePage PageOf(PageHead head) => new(head, _changes.WrittenMemory) { Format = NeedsFormat };
@@ -350,7 +357,12 @@ internal sealed class SharedChanges
             // An older site can't read branches, so it waits at this page.
             NeedsFormat = record.Versions.Merged is { IsBranched: true } ? PageFormats.Second : NeedsFormat;
             // An older site keeps the row until it hears that the row has expired.
-            record = Format >= PageFormats.Second ? record : record with { Expiries = Expiries.None };
+            record = Format switch
+            {
+                PageFormats.First => record with { Expiries = Expiries.None },
+                PageFormats.Second => record with { Expiries = record.Expiries.WithoutHeld() },
+                _ => record,
+            };
             record = record.Agreed.IsEmpty ? record : record with { Agreed = [] };
             new SiteChange(kind, table.Name, record.ToArray()).WriteTo(_changes);
             _count++;

@@ -46,17 +46,43 @@ internal static class SharedLeases
             return Task.CompletedTask;
         }
 
-        var names = tables.Select(static table => table.Here.Name).ToHashSet(StringComparer.Ordinal);
         using var rows = local.Store.Read();
-        var leases = LeaseRecord.All(rows)
-            .Where(one => one.Lease is { Implicit: true, SharedId: 0 } && local.IsKeptAlive(one.Id))
-            .Select(static one => one.Id)
-            .Where(id => rows.RowsOfLease(id).Any(row => names.Contains(row.Table)))
-            .ToList();
+        var sharings = tables.ToDictionary(
+            static table => table.Here.Name,
+            table => HistoryMark.Of(rows, table.Here.Definition.Sharing.Since + 1),
+            StringComparer.Ordinal);
+        var leases = new List<long>();
+        foreach (var (id, created, lease) in LeaseRecord.All(rows))
+        {
+            if (lease is not { Implicit: true, SharedId: 0 })
+            {
+                continue;
+            }
+
+            // An earlier leader may have taken keep-alives. A term after the sharing those have run out, and a
+            // renewal would only bring back rows that the other sites have ended.
+            bool MayLive(HistoryMark? sharing) => created < sharing?.Revision
+                && local.Now < sharing?.Time + (1000 * lease.TtlMs)
+                && IsOfEarlierLeader(local, rows, created);
+            var isKeptAlive = local.IsKeptAlive(id);
+            if ((isKeptAlive || sharings.Values.Any(MayLive)) && rows.RowsOfLease(id).Any(
+                row => sharings.TryGetValue(row.Table, out var sharing) && (isKeptAlive || MayLive(sharing))))
+            {
+                leases.Add(id);
+            }
+        }
+
         return RenewAsync(local, leases, stop);
     }
 
-    /// <summary>Whether a row of a table is on a lease that a client has made, which no other site can end.</summary>
+    /// <summary>Whether any shared row has a deadline.</summary>
+    public static bool HasDeadlines(LocalSite local)
+    {
+        using var rows = local.Store.Read();
+        return ExpiryLeases.Replicated(rows).Any();
+    }
+
+    /// <summary>Whether a row of a table is on a lease that a client has made here.</summary>
     public static bool HasRowOnClientLease(IRowReader rows, string table) => LeaseRecord.All(rows)
         .Any(one => !one.Lease.Implicit && rows.RowsOfLease(one.Id).Any(row => row.Table == table));
 
@@ -80,6 +106,18 @@ internal static class SharedLeases
             && ExpiryLeases.ExpiryOf(id, lease).Deadline <= local.Now + UsualClockOffset
             ? id
             : 0;
+    }
+
+    private static bool IsOfEarlierLeader(LocalSite local, IRowReader rows, long revision)
+    {
+        if (revision < rows.OldestRevision)
+        {
+            return revision <= local.LeadsSince();
+        }
+
+        // A new leader still applies entries of earlier terms, so only the history tells exactly.
+        using var walk = rows.Changes(new ChangePlace(revision));
+        return walk.NextTransaction() && walk.Term < local.Consensus.LedTerm;
     }
 
     private static bool IsShared(IRowReader rows, Definitions definitions, long id)

@@ -70,8 +70,8 @@ internal static class SharingChange
             {
                 return new Fault(
                     "sites",
-                    "can't end while rows are on leases of this site's clients, since the other sites would keep those "
-                    + "rows for good: revoke the leases first, or unshare the table with --force");
+                    "can't end while rows are on leases of this site's clients, since the other sites can't follow "
+                    + "those leases then: revoke the leases first, or unshare the table with --force");
             }
 
             // With two sites the sharing ends for both, and no home is left behind.

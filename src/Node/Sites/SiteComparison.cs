@@ -122,7 +122,7 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
             var told = HeardChanges.ListOf(page.Changes).Where(static one => one.Kind != SiteChangeKind.Lost);
             foreach (var change in told)
             {
-                var record = HeardChanges.CheckCopied(change, table, local.Now);
+                var record = HeardChanges.CheckCopied(change, table, local.Now, rows);
                 count++;
                 if (HeardChanges.IsNew(rows, table, change.Kind, record))
                 {

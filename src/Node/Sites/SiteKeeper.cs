@@ -33,17 +33,19 @@ internal sealed class SiteKeeper : IAsyncDisposable
     private readonly SpareOrigin _origin;
     private readonly Task _run;
     private ulong? _id;
+    private long _leadsSince;
 
     /// <param name="local">This cluster.</param>
     /// <param name="options">The node's options.</param>
     /// <param name="log">Told how the links are.</param>
     public SiteKeeper(LocalSite local, NodeOptions options, ILogger log)
     {
-        _local = local with { ToldBy = ToldBy };
+        _local = local with { ToldBy = ToldBy, LeadsSince = () => Volatile.Read(ref _leadsSince) };
         _options = options;
         _log = log;
         _origin = new SpareOrigin(local);
         Client = new SiteClient(options);
+        Warnings = new SiteWarnings(local, LinkOf, options.SiteBacklog, log);
         if (FindNewIdentity() is null)
         {
             _named.SetResult();
@@ -55,6 +57,9 @@ internal sealed class SiteKeeper : IAsyncDisposable
 
     /// <summary>Sends requests to other sites.</summary>
     public SiteClient Client { get; }
+
+    /// <summary>The risks that an operator should know of.</summary>
+    public SiteWarnings Warnings { get; }
 
     /// <summary>What this node has told each site of its tables.</summary>
     public TableLists Told { get; } = new();
@@ -101,6 +106,9 @@ internal sealed class SiteKeeper : IAsyncDisposable
         return true;
     }
 
+    /// <summary>The state of the link to a site; null when this node keeps none.</summary>
+    public LinkState? LinkOf(string site) => _links.TryGetValue(site, out var link) ? link.Link.State : null;
+
     /// <summary>Tells how the other sites are.</summary>
     public List<SiteStatus> Survey(IRowReader rows)
     {
@@ -136,11 +144,14 @@ internal sealed class SiteKeeper : IAsyncDisposable
     {
         var lost = new LostVersions(_local.Consensus, _local.Store, _local.Time) { IsDiskLow = _local.IsDiskLow };
         var tombstones = new SharedTombstones(_local, SettledOf);
+        var orphans = new OrphanedRows(_local, _log);
+        Volatile.Write(ref _leadsSince, _local.Store.Applied.Revision);
         // That is hourly with the default of a week.
         var sweep = TimeSpan.FromSeconds(Math.Clamp(_options.SiteBacklog.TotalSeconds / (7 * 24), 1, 3600));
         await Task.WhenAll(
             RepeatAsync(() => _wake.WaitAsync(_look, over), () => KeepAsync(over), over),
             RepeatAsync(() => Task.Delay(_look, _local.Time, over), () => lost.KeepAsync(over).AsTask(), over),
+            RepeatAsync(() => Task.Delay(_look, _local.Time, over), () => orphans.SweepAsync(over), over),
             RepeatAsync(
                 () => Task.Delay(sweep, _local.Time, over),
                 () => _links.IsEmpty ? Task.CompletedTask : tombstones.SweepAsync(over),
@@ -208,9 +219,10 @@ internal sealed class SiteKeeper : IAsyncDisposable
 
         await _homes.KeepAsync(over);
         await _origin.ReleaseAsync(SettledOf, over);
+        Warnings.LogNew();
     }
 
-    private PageHead? SettledOf(string site) => _links.TryGetValue(site, out var link) ? link.Link.State.Settled : null;
+    private PageHead? SettledOf(string site) => LinkOf(site)?.Settled;
 
     private ImmutableArray<ToldTable>? ToldBy(string site) =>
         _links.TryGetValue(site, out var link) && link.Link.State is { Heard: not null } state ? state.Told : null;

@@ -111,15 +111,18 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
 
         if (head.Site.Format != site.Format)
         {
-            _ = await local.ApplyAsync(site with { Format = head.Site.Format }, default, [], stop);
+            // A comparison tells both sites which of the earlier rows are on clients' leases.
+            var compares = !site.Copied.IsEmpty && Math.Min(own.Format, head.Site.Format) >= PageFormats.Third;
+            var round = compares ? Math.Max(site.Round, head.Round) + 1 : site.Round;
+            _ = await local.ApplyAsync(site with { Format = head.Site.Format, Round = round }, default, [], stop);
             return;
         }
 
-        if (own is { Rules: null, Format: >= PageFormats.Second } && site.Format >= PageFormats.Second
-            && !head.Tables.IsEmpty)
+        // Beside sites of 0.2.0 alone, the cluster can still go back to their version.
+        if (own.Format > (own.Rules ?? 1) && site.Format >= PageFormats.Second && !head.Tables.IsEmpty)
         {
-            // Beside older sites alone, the cluster can still go back to their version.
-            await local.TakeSecondRulesAsync(stop);
+            // Each format of pages comes with the rules of its number.
+            await local.TakeRulesAsync(own.Format, stop);
             return;
         }
 
@@ -169,6 +172,11 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         if (!site.Copied.IsEmpty)
         {
             LogCompares(log, name, head.Site.Id == site.Id ? "has dropped changes that are missing here" : "was restored");
+        }
+
+        if (head.Site.Id == site.Id && !site.Copied.IsEmpty && SharedLeases.HasDeadlines(local))
+        {
+            site = site with { GapTime = local.Now };
         }
 
         State = State with { Settled = null };
@@ -311,6 +319,8 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             ClockOffset = _offsets.Max(),
             Confirmed = head.Confirmed,
             Told = head.Tables,
+            HistoryAhead = TimeSpan.FromMicroseconds(head.Time - head.Clock),
+            MaxWeight = head.MaxWeight,
         };
         return ahead <= HeardChanges.MostAhead
             ? page

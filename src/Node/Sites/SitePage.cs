@@ -46,7 +46,7 @@ internal sealed record SitePage(PageHead Head, ReadOnlyMemory<byte> Changes)
     /// <param name="taken">The newest format that this site takes.</param>
     /// <exception cref="LinkFault">It is none, or of a newer version.</exception>
     /// <exception cref="JsonException">Its head can't be read.</exception>
-    public static SitePage Read(ReadOnlyMemory<byte> page, byte taken = PageFormats.Second)
+    public static SitePage Read(ReadOnlyMemory<byte> page, byte taken = PageFormats.Third)
     {
         if (page.Span is [var format, ..] && format > taken)
         {
@@ -94,6 +94,12 @@ internal sealed record PageHead(
     /// take a new id for that reason either.
     /// </summary>
     public bool? IsIdRetired { get; init; }
+
+    /// <summary>
+    /// The <see cref="StagedParts.Weight"/> of the longest transaction that its disks can take now; null when it does
+    /// not say.
+    /// </summary>
+    public long? MaxWeight { get; init; }
 
     /// <summary>In the first page of a table: a record with all that its forgotten tombstones had seen.</summary>
     public byte[]? Forgotten { get; init; }

@@ -37,6 +37,12 @@ internal sealed record SiteRow(
     /// <summary>Its last ids before <see cref="Id"/>; null for none. Only a set-back site shows one again.</summary>
     public ImmutableArray<ulong>? FormerIds { get; init; }
 
+    /// <summary>
+    /// When it last had dropped changes that were missing here while shared rows had deadlines; null for never, or
+    /// once an operator has named this site.
+    /// </summary>
+    public long? GapTime { get; init; }
+
     /// <summary>Whether this cluster was restored, and nobody has said yet that it may talk to that site.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsSuspended { get; init; }
@@ -153,11 +159,15 @@ internal sealed record OwnSite(
     ulong Cluster = 0,
     byte Format = PageFormats.First)
 {
-    /// <summary>The rules by which its entries are applied: 2 once expiry belongs to versions; null before.</summary>
+    /// <summary>The rules by which its entries are applied; null for the first.</summary>
+    /// <remarks>From 2 on expiry belongs to versions, and from 3 on a client's lease does too.</remarks>
     public int? Rules { get; init; }
 
     /// <summary>The <see cref="SpareOrigin"/> that stamps its writes in the place of its id; null for none.</summary>
     public ulong? Origin { get; init; }
+
+    /// <summary>When it last found that it was set back; null for never, or once an operator has named it.</summary>
+    public long? SetBackTime { get; init; }
 
     /// <summary>The key of its row. No site can be called so.</summary>
     public static ReadOnlySpan<byte> Key => "$own"u8;

@@ -106,7 +106,7 @@ internal sealed class TableTransfer(
         var now = local.Now;
         foreach (var change in HeardChanges.ListOf(page.Changes))
         {
-            var record = HeardChanges.CheckCopied(change, table.Here, now);
+            var record = HeardChanges.CheckCopied(change, table.Here, now, rows);
             if (_isFirst == true || HeardChanges.IsNew(rows, table.Here, change.Kind, record))
             {
                 _gathered.Add(rows, change, record);

@@ -44,7 +44,14 @@ internal static class PatchInput
 
         // No patch may raise the state version: that would end the way back to 0.2.0.
         var missing = moment.StateVersion >= EntryFormats.OfPatchedDefaults ? MissingFor(definition, json) : [];
-        patch = patch with { Value = value, KeepNulls = !definition.IsFree, Missing = missing };
+        var isBounded = moment.StateVersion >= EntryFormats.OfBoundedPatches && SharedLimits.IsBounded(definition);
+        patch = patch with
+        {
+            Value = value,
+            KeepNulls = !definition.IsFree,
+            Missing = missing,
+            MaxItems = isBounded ? SharedLimits.MostItems : 0,
+        };
         return null;
     }
 

@@ -18,7 +18,7 @@ internal static class SharedLimits
 
     /// <summary>Refuses a whole row.</summary>
     public static Fault? CheckRow(TableDefinition definition, JsonElement row, long most) =>
-        IsBounded(definition) && Count(definition, row) > most ? TooMany(most) : null;
+        IsBounded(definition) && MergedItems.Count(definition.Forms, row) > most ? TooMany(most) : null;
 
     /// <summary>Refuses patches of one row by which it grows beyond the bound.</summary>
     public static Fault? CheckPatches(
@@ -58,31 +58,13 @@ internal static class SharedLimits
         .Select(ofRow => CheckPatches(rows, tables[ofRow.Key.Table].Definition, [.. ofRow], most))
         .FirstOrDefault(static fault => fault is not null);
 
-    /// <inheritdoc cref="Count(TableDefinition, JsonElement)"/>
-    public static long Count(TableDefinition definition, ReadOnlyMemory<byte> json)
-    {
-        using var row = JsonDocument.Parse(json, StrictJson.Options);
-        return Count(definition, row.RootElement);
-    }
-
     /// <summary>The columns of a row or patch, and the elements and members of its sets and maps.</summary>
-    private static long Count(TableDefinition definition, JsonElement row) => row.ValueKind != JsonValueKind.Object
-        ? 0
-        : row.EnumerateObject().Sum(
-            member => (definition.Forms.GetValueOrDefault(member.Name).Rule, member.Value.ValueKind) switch
-            {
-                (ColumnRule.Set, JsonValueKind.Array) => member.Value.GetArrayLength(),
-                (ColumnRule.Map, JsonValueKind.Object) => member.Value.GetPropertyCount(),
-                _ => 1L,
-            });
+    public static long Count(TableDefinition definition, ReadOnlyMemory<byte> json) =>
+        MergedItems.Count(definition.Forms, json);
 
     /// <summary>Whether the bound holds for the rows of a table.</summary>
     public static bool IsBounded(TableDefinition definition) =>
         definition is { Conflicts: ConflictRule.Merge, Sites.IsEmpty: false };
 
-    private static Fault TooMany(long most) => new(
-        "",
-        $"gives the row more than {most} columns, elements and members, which is the most with this node's memory: "
-        + "spread them over more rows, or give the nodes of all sites more memory",
-        FaultKind.TooLong);
+    private static Fault TooMany(long most) => new("", MergedItems.Excess(most), FaultKind.TooLong);
 }

@@ -22,6 +22,9 @@ internal sealed partial class EntryApplication
     private readonly List<LeaseEvent> _leaseEvents = [];
     private long _placements;
 
+    /// <summary>The leader's clock at the entry. The history's time is ahead of it if a clock once was.</summary>
+    private long _leaderTime;
+
     public EntryApplication(IRowChanges rows, IKeptRecords kept)
     {
         _rows = rows;
@@ -90,6 +93,7 @@ internal sealed partial class EntryApplication
 
         var reader = EntryCodec.ReadTransactions(entry);
         position = position with { Time = Math.Max(before.Time, reader.Header.Time) };
+        _leaderTime = reader.Header.Time;
 #if CHAOS
         if (Mutant.Is(Mutant.ApplyWithLocalClock))
         {
@@ -280,7 +284,7 @@ internal sealed partial class EntryApplication
             }
 
             Write(row, overlay.Revision);
-            Follow(row, overlay.Time);
+            Follow(row);
         }
 
         if (cleared is { } removed)
@@ -327,7 +331,7 @@ internal sealed partial class EntryApplication
     }
 
     /// <summary>What is kept in memory beside the rows of system tables.</summary>
-    private void Follow(OverlayRow row, long time)
+    private void Follow(OverlayRow row)
     {
         if (!SystemTables.IsSystem(row.Id.Table))
         {
@@ -356,18 +360,18 @@ internal sealed partial class EntryApplication
                 _shared.Conflicts.Follow(row.Id.Key, (row.Held.Exists ? 1 : 0) - (row.Before.Exists ? 1 : 0));
                 break;
             case SystemTables.Leases when row.Before.Created != row.Held.Created:
-                FollowLease(row, time);
+                FollowLease(row);
                 break;
         }
     }
 
-    private void FollowLease(OverlayRow row, long time)
+    private void FollowLease(OverlayRow row)
     {
         var id = LeaseRecord.IdOf(row.Id.Key);
         var lease = row.Held.Exists ? LeaseRecord.Read(row.Value.Span) : null;
         if (lease is { SharedId: not 0 })
         {
-            var leftMs = (ExpiryLeases.ExpiryOf(id, lease).Deadline - time + 999) / 1000;
+            var leftMs = ExpiryLeases.TimeLeft(id, lease, _leaderTime);
             _leaseEvents.Add(new LeaseEvent(id, row.Held.Created, lease.TtlMs, leftMs));
             return;
         }

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using RaftCluster.StateMachine.Json;
+using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.StateMachine;
 
@@ -24,11 +25,22 @@ public abstract partial record Operation
         /// <summary>A JSON object with what the row shows in columns that were added after it; may be empty.</summary>
         public ReadOnlyMemory<byte> Missing { get; init; }
 
+        /// <summary>
+        /// The <see cref="MergedItems"/> beyond which a merged row of a shared table may not grow; 0 for no limit. The
+        /// leader can't see the patches that are on their way, and each replica must come to the same result.
+        /// </summary>
+        public long MaxItems { get; init; }
+
         internal override OperationKind Kind => OperationKind.Patch;
 
         internal override string Label => "patch";
 
-        internal override byte Format => Missing.IsEmpty ? FormatOf(Key) : EntryFormats.OfPatchedDefaults;
+        internal override byte Format => this switch
+        {
+            { MaxItems: > 0 } => EntryFormats.OfBoundedPatches,
+            { Missing.IsEmpty: false } => EntryFormats.OfPatchedDefaults,
+            _ => FormatOf(Key),
+        };
 
         internal override bool Grows => true;
 
@@ -37,7 +49,7 @@ public abstract partial record Operation
 
         internal static Patch Read(scoped ref SpanReader reader)
         {
-            var flags = reader.ReadFlags(3);
+            var flags = reader.ReadFlags(4);
             return new Patch(
                 reader.ReadTable(),
                 reader.ReadKey(),
@@ -46,18 +58,24 @@ public abstract partial record Operation
                 KeepNulls: (flags & 2) != 0)
             {
                 Missing = (flags & 4) == 0 ? default : reader.LongBytes("missing members"),
+                MaxItems = (flags & 8) == 0 ? 0 : reader.I64("maximum of items"),
             };
         }
 
         internal override void Write(ByteWriter writer)
         {
-            writer.WriteFlags(MustExist, KeepNulls, !Missing.IsEmpty);
+            writer.WriteFlags(MustExist, KeepNulls, !Missing.IsEmpty, MaxItems > 0);
             writer.WriteTable(Table);
             writer.WriteKey(Key.Span);
             writer.LongBytes(Value.Span);
             if (!Missing.IsEmpty)
             {
                 writer.LongBytes(Missing.Span);
+            }
+
+            if (MaxItems > 0)
+            {
+                writer.I64(MaxItems);
             }
         }
 
@@ -68,9 +86,14 @@ public abstract partial record Operation
                 return new OperationResult.Patched(Found: false, 0);
             }
 
-            return Merge(context.Rows, Table, row, Value, KeepNulls, Missing) is { } version
-                ? new OperationResult.Patched(Found: true, version)
-                : null;
+            if (Merge(context.Rows, Table, row, Value, KeepNulls, Missing) is not { } version)
+            {
+                return null;
+            }
+
+            return HasGrownTooLarge(context, row)
+                ? context.Fail(FailureKind.ResultTooLarge, $"the patch {MergedItems.Excess(MaxItems)}")
+                : new OperationResult.Patched(Found: true, version);
         }
 
         /// <summary>Writes a row with a patch merged in.</summary>
@@ -106,6 +129,19 @@ public abstract partial record Operation
             WriteRow(json, Key);
             json.WriteNumber("patchLength", Value.Length);
             json.WriteBoolean("keepNulls", KeepNulls);
+        }
+
+        private bool HasGrownTooLarge(in OperationContext context, Row before)
+        {
+            if (MaxItems <= 0 || context.Shared.Find(Table) is not { Columns: not null } table)
+            {
+                return false;
+            }
+
+            // Each item takes a byte at least, so a short row needs no count.
+            var after = context.Rows.Find(Table, Key.Span)!.Value;
+            var count = after.Length > MaxItems ? MergedItems.Count(table.Forms, after) : 0;
+            return count > MaxItems && count > MergedItems.Count(table.Forms, before.Value);
         }
     }
 }

@@ -62,9 +62,10 @@ public sealed class Expiries
             : null;
     }
 
-    /// <summary>Whether one version stays at least as long as another.</summary>
+    /// <summary>Whether one version stays at least as long as another. A client's lease may last for ever.</summary>
     public bool Outlasts(in Stamp one, in Stamp other) =>
-        Of(one).IsNever || (!Of(other).IsNever && Of(one).Deadline >= Of(other).Deadline);
+        Of(one).IsNever || Of(one).IsHeld
+        || (!Of(other).IsNever && !Of(other).IsHeld && Of(one).Deadline >= Of(other).Deadline);
 
     /// <summary>The same, with a version's expiry. A deadline only moves later, and never changes nothing.</summary>
     public Expiries With(in Stamp stamp, Expiry expiry) =>
@@ -74,9 +75,25 @@ public sealed class Expiries
     public Expiries With(Expiries other) =>
         other.IsEmpty ? this : other._all.Aggregate(this, static (all, one) => all.With(one.Key, one.Value));
 
-    /// <summary>The same, with all versions on a lease at its new deadline.</summary>
-    public Expiries RenewedTo(Expiry lease) => _all
-        .Where(one => one.Value.SharedId == lease.SharedId)
+    /// <summary>The same, with an expiry for all that makes up the row which readers see.</summary>
+    public Expiries WithRow(RowVersions row, Expiry expiry) => row.Merged is { } merged
+        ? merged.Writes.Aggregate(this, (all, stamp) => all.With(stamp, expiry))
+        : With(row.Newest!.Stamp, expiry);
+
+    /// <summary>The same without clients' leases, which older sites would take for deadlines.</summary>
+    public Expiries WithoutHeld() => IsEmpty
+        ? this
+        : new Expiries(_all.RemoveRange(_all.Where(static one => one.Value.IsHeld).Select(static one => one.Key)));
+
+    /// <summary>The same, with each version at the latest deadline of its lease.</summary>
+    public Expiries AlignedByLease() =>
+        _all.Aggregate(this, (all, one) => all.With(one.Key, LatestOfLease(one.Value)));
+
+    /// <summary>The same, with the versions on a lease at its new deadline.</summary>
+    /// <param name="lease">The lease.</param>
+    /// <param name="except">The versions whose deadlines stay; null for none.</param>
+    public Expiries RenewedTo(Expiry lease, IEnumerable<Stamp>? except = null) => _all
+        .Where(one => one.Value.SharedId == lease.SharedId && except?.Contains(one.Key) != true)
         .Aggregate(this, (all, one) => all.With(one.Key, lease));
 
     /// <summary>Those of the versions that a row has.</summary>
@@ -104,6 +121,9 @@ public sealed class Expiries
 
     /// <summary>Whether both have the same deadlines.</summary>
     public bool IsSame(Expiries other) => ReferenceEquals(this, other) || _all.SequenceEqual(other._all);
+
+    /// <summary>The versions that have a deadline, the earliest stamp first.</summary>
+    internal IEnumerable<Stamp> Timed() => _all.Where(static one => one.Value.IsTimed).Select(static one => one.Key);
 
     internal static Expiries Read(scoped ref SpanReader reader)
     {
@@ -134,7 +154,10 @@ public sealed class Expiries
     private Expiry OfLongest(IEnumerable<Stamp> stamps)
     {
         var expiries = stamps.Select(stamp => Of(stamp)).ToList();
-        return expiries.Exists(static one => one.IsNever) ? default : expiries.Aggregate(default(Expiry), Expiry.Later);
+        var longest = expiries.Aggregate(default(Expiry), Expiry.Later);
+
+        // Nobody knows whether a client's lease outlasts another expiry, so a row with both stays.
+        return expiries.Exists(one => one.IsNever || (longest.IsHeld && one != longest)) ? default : longest;
     }
 
     private Expiry LatestOfLease(Expiry expiry) =>

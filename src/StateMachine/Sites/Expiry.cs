@@ -9,14 +9,30 @@ public readonly record struct Expiry(long Deadline, long TtlMs, long SharedId)
     /// <summary>No deadline is later.</summary>
     internal const long Latest = 100_000_000_000_000_000;
 
+    /// <summary>The deadlines from here to <see cref="Latest"/> are no times: each stands for a site.</summary>
+    private const long FirstHeld = Latest - (1L << 32);
+
     /// <summary>The expiry of a version that ended with a lease of its site. No keep-alive brings it back.</summary>
     internal static Expiry Final { get; } = new(Latest, Latest / 1000, SharedId: 1);
 
     /// <summary>Whether the version stays.</summary>
     public bool IsNever => Deadline == 0;
 
+    /// <summary>Whether the version is on a client's lease. Only the site of that lease knows when it ends.</summary>
+    public bool IsHeld => Deadline is >= FirstHeld and < Latest;
+
+    /// <summary>Whether each site ends the version by its own clock.</summary>
+    public bool IsTimed => Deadline is > 0 and < FirstHeld;
+
+    /// <summary>If it <see cref="IsHeld"/>: the <see cref="SiteNames.HashOf"/> of the lease's site.</summary>
+    public ulong Holder => (ulong)(Deadline - FirstHeld);
+
     /// <summary>When the last term began.</summary>
     internal long Renewed => Deadline - (1000 * TtlMs);
+
+    /// <summary>The expiry of the versions on a lease that a client of a site has made.</summary>
+    internal static Expiry HeldBy(string site, long ttlMs, long sharedId) =>
+        new(FirstHeld + (long)SiteNames.HashOf(site), ttlMs, sharedId);
 
     /// <summary>The one with the later deadline. All sites break a tie alike.</summary>
     internal static Expiry Later(Expiry one, Expiry other) =>

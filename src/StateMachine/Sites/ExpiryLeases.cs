@@ -7,15 +7,25 @@ namespace RaftCluster.StateMachine.Sites;
 /// <summary>
 /// Counts the deadlines of shared rows with leases, as a put with a time to live does. Each site has its own.
 /// </summary>
+/// <remarks>
+/// Rows on a lease that a client of another site has made are on a proxy lease here, which never runs out. So a write
+/// keeps them on that lease, and they can be found when their site is gone.
+/// </remarks>
 public static class ExpiryLeases
 {
+    /// <summary>The time that a proxy lease has left.</summary>
+    public const long Unlimited = long.MaxValue;
+
     /// <summary>
     /// The lowest id of a lease from another site. No revision is as high, and JavaScript still counts exactly there.
     /// </summary>
     private const long FirstId = 1L << 52;
 
+    /// <summary>Proxy leases have ids of their own, so that finding them reads few others.</summary>
+    private const long FirstProxyId = FirstId + (FirstId / 2);
+
     /// <summary>
-    /// When the rows on a lease expire at all sites; never for a lease that a client made, which stays with its site.
+    /// When the rows on a lease expire at all sites. A lease that a client made has <see cref="HeldBy"/> instead.
     /// </summary>
     public static Expiry ExpiryOf(long id, LeaseRecord lease) => lease.Implicit
         ? new Expiry(Math.Min(lease.Created + (1000 * lease.TtlMs), Expiry.Latest), lease.TtlMs, SharedIdOf(id, lease))
@@ -29,7 +39,40 @@ public static class ExpiryLeases
     public static Expiry ExpiryOf(long id, LeaseRecord lease, long now) =>
         ExpiryOf(id, lease) is var expiry && (lease.SharedId != 0 || expiry.Deadline > now) ? expiry : default;
 
-    /// <summary>The same for a lease by its id, which is 0 for none.</summary>
+    /// <summary>The expiry of the rows on a lease that a client of a site has made; never for other leases.</summary>
+    public static Expiry HeldBy(string site, long id, LeaseRecord lease) =>
+        lease.Implicit ? default : Expiry.HeldBy(site, lease.TtlMs, SharedIdOf(id, lease));
+
+    /// <summary>The proxy leases of a view, each with the revision that made it.</summary>
+    public static IEnumerable<(long Id, long Created, Expiry Expiry)> Proxies(IRowReader view)
+    {
+        var keys = new KeyRange(LeaseRecord.KeyOf(FirstProxyId), LeaseRecord.KeyOf(FirstProxyId + (FirstId / 3)));
+        foreach (var row in view.Range(SystemTables.Leases, keys, view.Position.Revision))
+        {
+            var id = LeaseRecord.IdOf(row.Key.Span);
+            if (id >= FirstProxyId && ExpiryOf(id, LeaseRecord.Read(row.Value.Span)) is { IsHeld: true } expiry)
+            {
+                yield return (id, row.Created, expiry);
+            }
+        }
+    }
+
+    /// <summary>The milliseconds for which a leader must count a lease that other sites know.</summary>
+    /// <remarks>
+    /// A site whose history is ahead of its clock sets deadlines in the far future, and moves them with each
+    /// keep-alive. So no deadline counts for more than a term from its arrival.
+    /// </remarks>
+    internal static long TimeLeft(long id, LeaseRecord lease, long now)
+    {
+        var expiry = ExpiryOf(id, lease);
+        return expiry.IsHeld ? Unlimited : Math.Min((expiry.Deadline - now + 999) / 1000, lease.TtlMs);
+    }
+
+    /// <summary>As <see cref="HeldBy"/> for a lease of this site; never before the third rules.</summary>
+    internal static Expiry HeldHere(Overlay rows, SharedTables shared, long id) =>
+        shared.HasThirdRules && Find(rows, id) is { } lease ? HeldBy(shared.Name!, id, lease) : default;
+
+    /// <summary>The expiry that a row takes to the other sites, by the id of its lease, which is 0 for none.</summary>
     internal static Expiry ExpiryOf(Overlay rows, long id) =>
         Find(rows, id) is { } lease ? ExpiryOf(id, lease, rows.Time) : default;
 
@@ -38,13 +81,14 @@ public static class ExpiryLeases
     /// ends a little later, and a write without a deadline would make a merged row last for ever.
     /// </summary>
     /// <param name="rows">The rows.</param>
+    /// <param name="shared">The shared tables.</param>
     /// <param name="id">The lease that the row is on now; 0 for none.</param>
     /// <param name="place">The key of the row's record.</param>
-    internal static Expiry ExpiryOfWrite(Overlay rows, long id, byte[] place)
+    internal static Expiry ExpiryOfWrite(Overlay rows, SharedTables shared, long id, byte[] place)
     {
         if (Find(rows, id) is not { Implicit: true } lease)
         {
-            return default;
+            return HeldHere(rows, shared, id);
         }
 
         var told = ExpiryOf(id, lease, rows.Time);
@@ -76,10 +120,10 @@ public static class ExpiryLeases
 
         foreach (var (id, created, lease) in shared.Any ? LeaseRecord.All(view) : [])
         {
-            var deadline = ExpiryOf(id, lease).Deadline;
-            if (deadline != 0 && view.RowsOfLease(id).Any(row => Carries(view, shared, row, deadline)))
+            var expiry = ExpiryOf(id, lease);
+            if (expiry.IsTimed && view.RowsOfLease(id).Any(row => Carries(view, shared, row, expiry.Deadline)))
             {
-                yield return (id, created, deadline);
+                yield return (id, created, expiry.Deadline);
             }
         }
     }
@@ -101,7 +145,10 @@ public static class ExpiryLeases
             return present;
         }
 
-        for (var id = FirstId + (expiry.SharedId % (FirstId / 2)); ; id++)
+        var first = expiry.IsHeld
+            ? FirstProxyId + (expiry.SharedId % (FirstId / 4))
+            : FirstId + (expiry.SharedId % (FirstId / 2));
+        for (var id = first; ; id++)
         {
             if (!rows.Look(SystemTables.Leases, LeaseRecord.KeyOf(id)).Exists)
             {

@@ -91,8 +91,20 @@ internal static class LocalWrites
             var (table, row, place, held) = written[at];
             var before = held ?? VersionsBefore(rows, table, row, rows.Find(SystemTables.Versions, place));
             var versions = Write(rows, shared, table, row, before, Stamp.At(time, shared.OriginIn(table)));
-            var expiry = shared.HasSecondRules ? ExpiryLeases.ExpiryOfWrite(rows, row.Held.Lease, place) : default;
+            var expiry = shared.HasSecondRules
+                ? ExpiryLeases.ExpiryOfWrite(rows, shared, row.Held.Lease, place)
+                : default;
             var expiries = Expiries.None.With(MergedWrites.StampOf(versions), expiry);
+            if (shared.HasThirdRules && before.Merged is not null && !expiry.IsNever
+                && rows.Find(SystemTables.Versions, place) is { } stored)
+            {
+                var record = new SharedRecord(row.Id.Key, before)
+                {
+                    Expiries = SharedRecord.ExpiriesOf(stored.Value.Span),
+                };
+                expiries = ExpiredWrites.AfterWrite(expiries, versions, record);
+            }
+
             SharedRows.Store(rows, place, new SharedRecord(row.Id.Key, versions) { Expiries = expiries }, before);
         }
     }

@@ -37,8 +37,16 @@ internal static class RowExpiry
         }
 
         var expiry = ExpiryLeases.ExpiryOf(id, lease);
-        var renewed = expiry with { Deadline = Math.Min(rows.Time + (1000 * lease.TtlMs), Expiry.Latest) };
-        expiry = Expiry.Later(expiry, renewed);
+        if (expiry.IsHeld)
+        {
+            // Only the site of a client's lease counts its time.
+            return true;
+        }
+
+        // The time of a history that was ahead stands still, and the other sites must notice the keep-alive.
+        var earliest = shared.HasThirdRules ? expiry.Deadline + 1 : expiry.Deadline;
+        var deadline = Math.Max(earliest, rows.Time + (1000 * lease.TtlMs));
+        expiry = expiry with { Deadline = Math.Min(deadline, Expiry.Latest) };
         _ = ExpiryLeases.TryRenew(rows, id, expiry);
         foreach (var (name, key) in rows.RowsOfLease(id))
         {
@@ -47,11 +55,12 @@ internal static class RowExpiry
                 // The expiry of a merged row is a delete, and only a write that it has not seen beats that.
                 var place = SharedRows.KeyOf(name, key.Span);
                 var before = SharedRows.Of(
-                    key, rows.Find(SystemTables.Versions, place)?.Value, row.Value, table.BaseOrigin).Versions;
-                var versions = MergedWrites.Write(
-                    rows, shared, table, before, NextStamp(rows, shared.OriginIn(table), before), row.Value);
+                    key, rows.Find(SystemTables.Versions, place)?.Value, row.Value, table.BaseOrigin);
+                var stamp = NextStamp(rows, shared.OriginIn(table), before.Versions);
+                var versions = MergedWrites.Write(rows, shared, table, before.Versions, stamp, row.Value);
                 var expiries = Expiries.None.With(MergedWrites.StampOf(versions), expiry);
-                SharedRows.Store(rows, place, new SharedRecord(key, versions) { Expiries = expiries }, before);
+                expiries = shared.HasThirdRules ? ExpiredWrites.AfterWrite(expiries, versions, before) : expiries;
+                SharedRows.Store(rows, place, new SharedRecord(key, versions) { Expiries = expiries }, before.Versions);
             }
         }
 
@@ -71,10 +80,10 @@ internal static class RowExpiry
             {
                 if (name == SystemTables.Conflicts)
                 {
-                    RenewRecord(rows, key.ToArray(), expiry);
+                    RenewRecord(rows, shared, key.ToArray(), expiry);
                 }
                 else if (shared.Find(name) is { } table && SharedRows.KeyOf(name, key.Span) is var place
-                    && !RenewRecord(rows, place, expiry))
+                    && !RenewRecord(rows, shared, place, expiry))
                 {
                     // The row is older than the sharing, or its lease was kept alive outside the log.
                     var record = SharedRows.Of(
@@ -88,7 +97,7 @@ internal static class RowExpiry
     }
 
     /// <returns>False when there is no record that has expiries.</returns>
-    private static bool RenewRecord(Overlay rows, byte[] place, Expiry expiry)
+    private static bool RenewRecord(Overlay rows, SharedTables shared, byte[] place, Expiry expiry)
     {
         if (rows.Find(SystemTables.Versions, place) is not { } stored
             || SharedRecord.ExpiriesOf(stored.Value.Span) is not { IsEmpty: false } known)
@@ -96,9 +105,18 @@ internal static class RowExpiry
             return false;
         }
 
-        if (known.RenewedTo(expiry) is var renewed && !renewed.IsSame(known))
+        if (known.RenewedTo(expiry).IsSame(known))
         {
-            var record = SharedRecord.Read(stored.Value) with { Expiries = renewed };
+            return true;
+        }
+
+        // A write that has expired here keeps the deadline at which it did, or it could not come back.
+        var record = SharedRecord.Read(stored.Value);
+        var renewed = known.RenewedTo(expiry, shared.HasThirdRules ? ExpiredWrites.Of(record) : null);
+        if (!renewed.IsSame(known))
+        {
+            record = record with { Expiries = renewed };
+
             // The versions that agree were told with the revision that found them.
             SharedRows.Store(
                 rows, place, stored.Revision == rows.Revision ? record : record with { Agreed = [] }, record.Versions);
@@ -130,13 +148,14 @@ internal static class RowExpiry
                     : [new RowVersion(versions.Newest!.Stamp, IsDelete: true, default)]);
         }
 
-        if (before.Versions.Versions.Length == 1 && expiries.Of(versions.Newest!.Stamp).IsNever)
+        if (before.Versions.Versions.Length == 1 && !expiries.Of(versions.Newest!.Stamp).IsTimed)
         {
             expiries = expiries.With(versions.Newest.Stamp, Expiry.Final);
         }
 
-        SharedRows.Store(
-            rows, place, new SharedRecord(key, versions) { Expiries = expiries.For(versions) }, before.Versions);
+        var left = expiries.For(versions);
+        left = shared.HasThirdRules ? ExpiredWrites.AfterEnd(left, before) : left;
+        SharedRows.Store(rows, place, new SharedRecord(key, versions) { Expiries = left }, before.Versions);
         if (versions.Newest is { IsDelete: false } next)
         {
             rows.Put(table.Name, key, SystemTables.ContentType, next.Content.ToArray(),

@@ -47,7 +47,7 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         }
 
         var both = theirs.IsWrite ? Resolve(mine, theirs.Versions)
-            : table.Columns is { } columns ? MergeColumns(mine, theirs.Versions, columns, expiries)
+            : table.Columns is { } columns ? MergeColumns(stored, theirs, columns, expiries)
             : mine.Newest is null ? MergeWithForgotten(theirs.Versions)
             : MergeVersions(stored, theirs, ref expiries);
         if (shared.HasSecondRules && theirs.IsWrite && theirs.Versions.Newest is { IsDelete: false } written)
@@ -69,6 +69,21 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
 #endif
         (both, var agreed) = both.Versions.Length > 1 && !both.IsSame(mine) ? Decide(mine, both, expiries) : (both, []);
         expiries = expiries.For(both);
+        var present = row?.Lease ?? 0;
+        var held = ExpiryLeases.HeldHere(rows, shared, present);
+        var keepsLease = present != 0 && both.Newest is { IsDelete: false }
+            && StaysOnLease(mine, both, known.OfRow(mine), expiries.OfRow(both), held);
+        if (keepsLease)
+        {
+            expiries = expiries.WithRow(both, held);
+        }
+
+        if (shared.HasThirdRules && both.Merged is not null && !theirs.IsWrite)
+        {
+            // A keep-alive also counts for the patches that it has not seen.
+            expiries = ExpiredWrites.AfterMerge(expiries.AlignedByLease(), both, stored, theirs);
+        }
+
         if (both.Newest is not { } newest || (both.IsSame(mine) && expiries.IsSame(stored.Expiries)))
         {
             return false;
@@ -88,10 +103,7 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
             return true;
         }
 
-        // A lease that a client made stays with the version that was put on it.
-        var (expiry, present) = (expiries.OfRow(both), row?.Lease ?? 0);
-        var keepsLease = present != 0 && expiry.IsNever && known.OfRow(mine).IsNever && IsStillTheRow(mine, both);
-        var lease = keepsLease ? present : ExpiryLeases.At(rows, expiry, present);
+        var lease = keepsLease ? present : ExpiryLeases.At(rows, expiries.OfRow(both), present);
         if (lease != present || !both.Versions.SequenceEqual(mine.Versions))
         {
             // A version that only stands beside the row gives it a new revision, too: If-Match must notice it.
@@ -100,6 +112,22 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         }
 
         return true;
+    }
+
+    /// <summary>Whether the row stays on a lease that a client has made here.</summary>
+    /// <param name="mine">The row so far.</param>
+    /// <param name="both">The merged row.</param>
+    /// <param name="before">The expiry of the row so far.</param>
+    /// <param name="after">That of the merged row.</param>
+    /// <param name="held">The expiry that names the row's lease; never if there is none such.</param>
+    private bool StaysOnLease(RowVersions mine, RowVersions both, Expiry before, Expiry after, Expiry held)
+    {
+        if (held.IsNever)
+        {
+            return before.IsNever && after.IsNever && IsStillTheRow(mine, both);
+        }
+
+        return after == held || (!after.IsTimed && IsStillTheRow(mine, both));
     }
 
     /// <summary>Whether the end of the row's lease would remove nothing that another site has merged in.</summary>
@@ -152,7 +180,7 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         }
 
         var newest = all.Newest!;
-        if (!newest.IsDelete && expiries.Of(newest.Stamp).IsNever)
+        if (!newest.IsDelete && !expiries.Of(newest.Stamp).IsTimed)
         {
             expiries = expiries.With(newest.Stamp, Expiry.Final);
         }
@@ -180,7 +208,9 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
             return stored.Expiries;
         }
 
-        return stored.Expiries.With(newest.Stamp, ExpiryLeases.ExpiryOf(rows, lease));
+        return stored.Expiries
+            .With(newest.Stamp, ExpiryLeases.ExpiryOf(rows, lease))
+            .WithRow(stored.Versions, ExpiryLeases.HeldHere(rows, shared, lease));
     }
 
     /// <summary>A restored site may still have a row whose tombstone all sites have forgotten. The row gets a new one, which tells that site.</summary>
@@ -209,8 +239,10 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
     }
 
     private RowVersions MergeColumns(
-        RowVersions mine, RowVersions theirs, IReadOnlyDictionary<string, ColumnRule> columns, Expiries expiries)
+        SharedRecord stored, SharedRecord told, IReadOnlyDictionary<string, ColumnRule> columns, Expiries expiries)
     {
+        var mine = shared.HasThirdRules ? ExpiredWrites.Revive(stored, told) : stored.Versions;
+        var theirs = shared.HasThirdRules ? ExpiredWrites.Revive(told, stored) : told.Versions;
         var (here, there) = (SharedRows.InColumns(mine, columns), SharedRows.InColumns(theirs, columns));
         if (!here.Seen.Covers(there.Seen) && !there.Seen.Covers(here.Seen))
         {

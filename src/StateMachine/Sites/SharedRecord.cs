@@ -136,7 +136,8 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     /// <summary>Whether another record of the row has anything that this one lacks.</summary>
     public bool Lacks(SharedRecord other) => !Versions.Seen.Covers(other.Versions.Seen)
         || !MergeVersions(other).IsSame(Versions)
-        || !Expiries.With(other.Expiries).For(Versions).IsSame(Expiries);
+        || !ExpiredWrites.AfterMerge(Expiries.With(other.Expiries).For(Versions), Versions, this, other)
+            .IsSame(Expiries);
 
     /// <summary>Gives the newest version the content that stands in the row.</summary>
     /// <param name="value">The row's value; null when there is none.</param>
@@ -157,5 +158,5 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
         && other.Expiries.Of(ended.Stamp).Deadline > Expiries.Of(ended.Stamp).Deadline
         && other.Versions.Versions.FirstOrDefault(one => one.Stamp == ended.Stamp) is { } alive
             ? RowVersions.Of(Versions.Seen, [alive])
-            : Versions;
+            : ExpiredWrites.Revive(this, other);
 }

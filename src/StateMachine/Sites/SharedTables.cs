@@ -28,6 +28,12 @@ internal sealed class SharedTables
     /// </summary>
     public bool HasSecondRules { get; private set; }
 
+    /// <summary>
+    /// Whether versions name clients' leases, and merged rows list their <see cref="ExpiredWrites"/>. An entry of
+    /// format <see cref="EntryFormats.OfHeldVersions"/> turns that on.
+    /// </summary>
+    public bool HasThirdRules { get; private set; }
+
     /// <summary>Whether any table is written at one site alone. Safe from any thread.</summary>
     public bool HasHomes { get; private set; }
 
@@ -88,12 +94,14 @@ internal sealed class SharedTables
         }
 
         (Origin, _name, HasSecondRules) = (0, null, false);
+        HasThirdRules = false;
         if (!row.IsEmpty)
         {
             var reader = new Utf8JsonReader(row);
             using var json = JsonDocument.ParseValue(ref reader);
             _name = json.RootElement.GetProperty("name").GetString();
             HasSecondRules = json.RootElement.TryGetProperty("rules", out var rules) && rules.GetInt32() >= 2;
+            HasThirdRules = HasSecondRules && rules.GetInt32() >= 3;
             var origin = json.RootElement.TryGetProperty("origin", out var spare)
                 ? spare
                 : json.RootElement.GetProperty("id");

@@ -51,7 +51,10 @@ internal sealed partial class TestConsensus(Member self, ImmutableArray<Member> 
     /// <summary>Judges each proposal as an entry of its own; null when the disk is not watched.</summary>
     public EntryRoom? Room { get; set; }
 
-    public long MostCost => Room?.Most ?? long.MaxValue;
+    /// <summary>Stands in for the room on the disks.</summary>
+    public long? MaxCost { get; set; }
+
+    public long MostCost => MaxCost ?? Room?.Most ?? long.MaxValue;
 
     public TimeProvider Clock { get; set; } = TimeProvider.System;
 

@@ -64,7 +64,7 @@ public sealed class HeardTablesTests
     {
         await using var eu = await StartAsync("eu");
         List<Row> saved;
-        await using (var wrong = await StartAsync("us"))
+        await using (var wrong = await StartAsync("us", static options => options with { StateVersion = 5 }))
         {
             await ShareAsync("""{"sites":["eu","us"]}""", eu, wrong);
             await eu.SetAsync("early", "{}");

@@ -1,5 +1,6 @@
 using CsCheck;
 using RaftCluster.StateMachine;
+using static RaftCluster.Tests.Node.Sites.ModelSite;
 using static RaftCluster.Tests.StateMachine.Entries;
 
 namespace RaftCluster.Tests.Node.Sites;
@@ -14,32 +15,45 @@ public sealed class KeepAliveModelTests
 
     private long _now = 1_000_000_000;
 
+    /// <summary>Each rule, with and without removals, for the formats of the first two sites and the third.</summary>
+    public static MatrixTheoryData<string, bool, string> Cases { get; } =
+        new(["newest", "record", "merge"], [false, true], ["22", "33", "32"]);
+
     [Theory]
-    [InlineData("newest", false)]
-    [InlineData("record", false)]
-    [InlineData("merge", false)]
-    [InlineData("newest", true)]
-    [InlineData("record", true)]
-    [InlineData("merge", true)]
-    public void Row_lasts_a_full_term_after_its_last_keep_alive(string rule, bool removes)
+    [MemberData(nameof(Cases))]
+    public void Row_lasts_a_full_term_after_its_last_keep_alive(string rule, bool removes, string formats)
     {
-        using ModelSite one = new(0, rule, () => ++_now), two = new(1, rule, () => ++_now);
-        using ModelSite three = new(2, rule, () => ++_now);
+        using ModelSite one = Site(0, rule, formats[0]), two = Site(1, rule, formats[0]);
+        using var three = Site(2, rule, formats[1]);
         ModelSite[] sites = [one, two, three];
         Meet(sites);
         Gen.Int.Seeded().Sample(seed => Run(sites, new Random(seed), removes), iter: 150, threads: 1);
     }
 
-    private static void Meet(ModelSite[] sites)
+    [Theory]
+    [InlineData("newest")]
+    [InlineData("record")]
+    [InlineData("merge")]
+    public void Row_that_a_keep_alive_brings_back_has_the_cut_off_sites_patch(string rule)
     {
-        for (var round = 0; round < 6; round++)
-        {
-            foreach (var site in sites)
-            {
-                Array.ForEach([.. sites.Where(other => other != site)], site.Hear);
-            }
-        }
+        using ModelSite one = Site(0, rule, '3'), two = Site(1, rule, '3'), three = Site(2, rule, '3');
+        ModelSite[] sites = [one, two, three];
+        one.Do(Put("k"));
+        Meet(sites);
+
+        two.Do(new Operation.Patch("t", Bytes("k"), Bytes("""{"b":2}"""), MustExist: true));
+        _now += 500 * TtlMs;
+        one.Do(new Operation.RenewExpiry(one.Leased("k")!.Value.Lease));
+        _now += 600 * TtlMs;
+        EndDue([two, three], ["k"]);
+        Assert.Null(two.Leased("k"));
+        Meet(sites);
+
+        Assert.All(sites, static site => Assert.Equal("""{"a":1,"b":2}""", site.Leased("k")?.Value));
     }
+
+    private ModelSite Site(int number, string rule, char format) =>
+        new(number, rule, () => ++_now, (byte)(format - '0'));
 
     private static Operation.Put Put(string key) =>
         new("t", Bytes(key), Bytes("""{"a":1}"""), "application/json", new LeaseChoice(0, TtlMs));

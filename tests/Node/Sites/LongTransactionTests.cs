@@ -98,6 +98,26 @@ public sealed class LongTransactionTests
     }
 
     [Fact]
+    public async Task Transaction_that_another_sites_disk_cannot_take_is_rejected()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
+        var patches = await PutLongRowsAsync(eu);
+        await MeetAsync(eu, us);
+        us.Consensus.MaxCost = 100 << 20;
+        await MeetAsync(eu, us);
+
+        var rejected = await eu.SendAsync("POST", "/v1/txn", patches);
+        Assert.Equal(507, rejected.Status);
+        Assert.Contains("the disks of the site us", rejected.Text, StringComparison.Ordinal);
+
+        us.Consensus.MaxCost = null;
+        await MeetAsync(eu, us);
+        await eu.WriteAsync("POST", "/v1/txn", patches);
+    }
+
+    [Fact]
     public void List_that_is_cut_at_any_bytes_is_joined_again()
     {
         var list = new ArrayBufferWriter<byte>();
@@ -118,6 +138,14 @@ public sealed class LongTransactionTests
 
     private static async Task<long> PatchLongRowsAsync(TestNode site)
     {
+        var answer = await site.SendAsync("POST", "/v1/txn", await PutLongRowsAsync(site), "Raft-Wait: 60s");
+        Assert.Equal(200, answer.Status);
+        return answer.Json.GetProperty("revision").GetInt64();
+    }
+
+    /// <returns>A transaction that patches them all.</returns>
+    private static async Task<string> PutLongRowsAsync(TestNode site)
+    {
         for (var row = 0; row < Rows; row++)
         {
             await site.SetAsync($"{row}", $$"""{"text":"{{new string((char)('a' + row), 700_000)}}"}""");
@@ -125,10 +153,7 @@ public sealed class LongTransactionTests
 
         var patches = Enumerable.Range(0, Rows)
             .Select(static row => $$$"""{"op":"patch","table":"t","key":"{{{row}}}","value":{"n":1}}""");
-        var answer = await site.SendAsync(
-            "POST", "/v1/txn", $$"""{"then":[{{string.Join(',', patches)}}]}""", "Raft-Wait: 60s");
-        Assert.Equal(200, answer.Status);
-        return answer.Json.GetProperty("revision").GetInt64();
+        return $$"""{"then":[{{string.Join(',', patches)}}]}""";
     }
 
     private static IEnumerable<ulong> ValuesOf(TestNode site) =>

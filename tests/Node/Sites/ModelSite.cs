@@ -22,17 +22,25 @@ internal sealed class ModelSite : IDisposable
     private readonly TemporaryFolder _folder = new();
     private readonly Definitions _definitions = new();
     private readonly Func<long> _clock;
+    private readonly byte _format;
     private readonly List<byte[]> _log = [];
     private Link[] _links = [new(), new(), new()];
     private (int Entries, Link[] Links) _backup;
     private RowStore _store;
     private long _dropped;
 
-    public ModelSite(int number, string rule, Func<long> clock)
+    public ModelSite(int number, string rule, Func<long> clock, byte format = PageFormats.Third)
     {
         (Number, Id, _clock) = (number, (((ulong)number + 1) << 32) | 1, clock);
+        _format = format;
         _store = RowStore.Open(Path.Combine(_folder.Path, $"{Id}"), _small);
         Do(Own.ToPut());
+        // Merged rows get branches where the other sites are known to read them. The older model goes without.
+        foreach (var other in Enumerable.Range(0, 3).Where(other => other != number && format == PageFormats.Third))
+        {
+            Do(new SiteRow([], 0, [], Format: PageFormats.Second) { Name = $"s{other}" }.ToPut());
+        }
+
         var sharing = $$"""{"edition":1,"since":0,"base":"{{Id + 0xb000:x16}}"}""";
         var table = $$"""{"key":"given","sites":["s0","s1","s2"],"conflicts":"{{rule}}","sharing":{{sharing}}}""";
         Do(new Operation.Put(SystemTables.Tables, Bytes(Shared), Bytes(table), "application/json", default));
@@ -45,7 +53,7 @@ internal sealed class ModelSite : IDisposable
 
     public long Revision => _store.Applied.Revision;
 
-    private OwnSite Own => new($"s{Number}", Id, Format: PageFormats.Second) { Rules = 2 };
+    private OwnSite Own => new($"s{Number}", Id, Format: _format) { Rules = _format };
 
     /// <summary>Writes a row; null removes it.</summary>
     public void Set(string key, string? value) => Do(value is null
@@ -90,7 +98,7 @@ internal sealed class ModelSite : IDisposable
         if (link.Page is null)
         {
             var copies = link.Id != other.Id || link.Position < other._dropped;
-            var page = other.Answer(this, PageFormats.Second, copies ? null : link.Position + 1);
+            var page = other.Answer(this, _format, copies ? null : link.Position + 1);
             _links[other.Number] = link = link with { Page = page, Copies = copies };
         }
 
@@ -173,9 +181,38 @@ internal sealed class ModelSite : IDisposable
             return null;
         }
 
-        var lease = rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(row.Lease), Revision)!;
-        var expiry = ExpiryLeases.ExpiryOf(row.Lease, LeaseRecord.Read(lease.Value.Span));
+        var lease = rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(row.Lease), Revision);
+        var expiry = lease is null ? default : ExpiryLeases.ExpiryOf(row.Lease, LeaseRecord.Read(lease.Value.Span));
         return (System.Text.Encoding.UTF8.GetString(row.Value.Span), row.Lease, expiry);
+    }
+
+    /// <summary>Makes a lease as a client does.</summary>
+    public long Grant()
+    {
+        Do(new Operation.GrantLease(10_000, Owner: null));
+        return Revision;
+    }
+
+    /// <summary>Ends all proxy leases, as <see cref="OrphanedRows"/> does when their time has come.</summary>
+    public void EndProxies()
+    {
+        using var rows = _store.Read();
+        foreach (var (id, _, _) in ExpiryLeases.Proxies(rows))
+        {
+            Do(new Operation.EndLeases([id], Term: 0));
+        }
+    }
+
+    /// <summary>Has all sites hear each other several times.</summary>
+    public static void Meet(ModelSite[] sites)
+    {
+        for (var round = 0; round < 6; round++)
+        {
+            foreach (var site in sites)
+            {
+                Array.ForEach([.. sites.Where(other => other != site)], site.Hear);
+            }
+        }
     }
 
     public void Do(params Operation[] operations)

@@ -10,6 +10,7 @@ namespace RaftCluster.Tests.Node.Sites;
 public sealed class PageFormatTests
 {
     [Theory]
+    [InlineData(6, 3)]
     [InlineData(5, 2)]
     [InlineData(4, 1)]
     public async Task Sites_learn_the_format_that_both_take(int stateVersion, byte format)

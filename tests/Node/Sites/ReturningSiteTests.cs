@@ -126,6 +126,20 @@ public sealed class ReturningSiteTests
     }
 
     [Fact]
+    public async Task Set_back_site_warns_until_an_operator_dismisses_that()
+    {
+        await using var eu = await StartAsync("eu");
+        var snapshot = await LoseWriteAsync(eu, """{"sites":["eu","us"]}""", """{"n":11}""");
+        await using var us = await StartOnAsync(snapshot, eu);
+        await LinkAsync(eu, us);
+        await us.SeesAsync("stays", """{"n":11}""");
+
+        Assert.StartsWith("the site us was set back", Assert.Single(await us.WarningsAsync()), StringComparison.Ordinal);
+        Assert.Equal(0, await RunAsync(us, "site name us"));
+        Assert.Empty(await us.WarningsAsync());
+    }
+
+    [Fact]
     public async Task Site_that_is_set_back_twice_keeps_each_change_of_a_sum()
     {
         await using var eu = await StartAsync("eu");

@@ -48,6 +48,7 @@ public sealed class SharedKeepAliveTests
     [InlineData("newest", true)]
     [InlineData("prompt", false)]
     [InlineData("merge", false)]
+    [InlineData("merge", true)]
     public async Task Keep_alive_counts_for_a_concurrent_patch(string rule, bool hasExpired)
     {
         await using var eu = await StartAsync("eu");
@@ -249,6 +250,34 @@ public sealed class SharedKeepAliveTests
         await MeetAsync(eu, us);
 
         Assert.True(LeaseOf(us).Expiry.Deadline >= first.Deadline + 1_000_000);
+    }
+
+    [Theory]
+    [InlineData(true, 0, true)]
+    [InlineData(false, 0, false)]
+    [InlineData(true, 2, false)] // The other sites would have ended the row long ago.
+    public async Task Sharing_renews_a_row_that_an_earlier_leader_may_have_kept_alive(
+        bool elects, int hoursLater, bool isRenewed)
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await eu.WriteAsync("PUT", "/v1/tables/other", """{"sites":["eu","us"]}""");
+        await LinkAsync(eu, us);
+        await UntilAsync(() => Task.FromResult(OwnOf(eu).Rules is not null));
+        await PartAsync(eu, us);
+        await eu.WriteAsync("PUT", Table, "{}");
+        await eu.SetAsync("k?ttl=1h", "{}");
+        var first = LeaseOf(eu).Expiry.Deadline;
+        if (elects)
+        {
+            eu.Consensus.Lead();
+        }
+
+        await eu.WriteAsync("PUT", Table, """{"sites":["eu","us"]}""");
+        eu.Consensus.Clock = new ShiftedTime { Ahead = TimeSpan.FromHours(hoursLater) };
+        await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
+
+        Assert.Equal(isRenewed, LeaseOf(eu).Expiry.Deadline > first);
     }
 
     /// <summary>Gives a site's entries later times. Its timers do not notice.</summary>

@@ -92,19 +92,22 @@ public sealed class SiteInputTests
     }
 
     [Fact]
-    public void Change_that_is_invalid_or_from_the_future_stays_out_of_the_log()
+    public async Task Change_that_is_invalid_or_from_the_future_stays_out_of_the_log()
     {
+        await using var node = await TestNode.LeaderAsync();
+        using var rows = node.Store.Read();
         var table = new RaftCluster.Node.Tables.Table("t", TableDefinition.Free, 1, 1, 1);
-        Assert.Single(HeardChanges.Check(Tell("1", "{}", 60_000_000), table, now: 0).Versions.Versions);
-        Assert.Equal(LinkReason.Clock, Assert.Throws<LinkFault>(() => HeardChanges.Check(Tell("1", "{}", 61_000_000), table, 0)).Reason);
-        Assert.Throws<LinkFault>(() => HeardChanges.Check(Tell("", "{}"), table, 0));
-        Assert.Throws<LinkFault>(() => HeardChanges.Check(Tell("1", "{}") with { Kind = SiteChangeKind.Forget }, table, 0));
-        Assert.ThrowsAny<JsonException>(() => HeardChanges.Check(Tell("1", "{"), table, 0));
+        SharedRecord Check(SiteChange change) => HeardChanges.Check(change, table, now: 0, rows);
+        Assert.Single(Check(Tell("1", "{}", 60_000_000)).Versions.Versions);
+        Assert.Equal(LinkReason.Clock, Assert.Throws<LinkFault>(() => Check(Tell("1", "{}", 61_000_000))).Reason);
+        Assert.Throws<LinkFault>(() => Check(Tell("", "{}")));
+        Assert.Throws<LinkFault>(() => Check(Tell("1", "{}") with { Kind = SiteChangeKind.Forget }));
+        Assert.ThrowsAny<JsonException>(() => Check(Tell("1", "{")));
         var unread = Tell("1", "{}") with { Record = new byte[] { 9, 9, 9 } };
-        Assert.Equal(LinkReason.Malformed, Assert.Throws<LinkFault>(() => HeardChanges.Check(unread, table, 0)).Reason);
+        Assert.Equal(LinkReason.Malformed, Assert.Throws<LinkFault>(() => Check(unread)).Reason);
         Assert.Equal(LinkReason.Malformed, Assert.Throws<LinkFault>(() => HeardChanges.ListOf(unread.Record)).Reason);
         Assert.Equal(
-            LinkReason.Version, Assert.Throws<LinkFault>(() => SitePage.Read(new byte[] { 3, 0, 0, 0, 0 })).Reason);
+            LinkReason.Version, Assert.Throws<LinkFault>(() => SitePage.Read(new byte[] { 4, 0, 0, 0, 0 })).Reason);
         Assert.Equal(LinkReason.Malformed, Assert.Throws<LinkFault>(() => SitePage.Read(new byte[] { 1, 9, 0, 0, 0 })).Reason);
     }
 

@@ -98,6 +98,12 @@ internal static class TestSites
 
     public static async Task<JsonElement> LinkStateAsync(this TestNode site, params string[] headers) => (await site.GetAsync("/v1/sites", headers)).Json.GetProperty("items")[0];
 
+    public static async Task<string[]> WarningsAsync(this TestNode site) =>
+    [
+        .. (await site.GetAsync("/v1/sites")).Json.GetProperty("warnings").EnumerateArray()
+            .Select(static warning => warning.GetString()!),
+    ];
+
     /// <summary>The site that writes the table's rows, as a site knows it.</summary>
     public static async Task<string?> HomeAsync(this TestNode site) =>
         (await site.GetAsync(Table)).Json.GetProperty("home").GetProperty("").GetString();

@@ -116,6 +116,7 @@ internal static class SiteCommand
             .Select(table => $"the last comparison with {site.Name} left out {table}")),
         .. sites.Unlinked.Select(
             static name => $"{name} shares tables, and is not linked: raftctl site add {name} URL"),
+        .. sites.Warnings.Select(static warning => $"warning: {warning}"),
     ];
 
     private static string[] Cells(SiteInfo site) =>

@@ -125,6 +125,7 @@ internal sealed class SiteChanges(
         var head = accepted.List is { } known && request.Node.Sites is { } sites
             ? sites.Told.Shorten(name, known, page.Head)
             : page.Head;
+        head = Format >= PageFormats.Third ? head with { MaxWeight = RoomForWrites.MaxMerge(request.Node) } : head;
         return request.AnswerAsync(
             new Result.SitePageRead(page with { Head = head, Format = Math.Max(page.Format, Format) }, rest));
     }

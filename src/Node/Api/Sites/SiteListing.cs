@@ -27,6 +27,8 @@ internal static class SiteListing
         var (own, sites, conflicts) = (OwnSite.Read(rows), request.Node.Sites!.Survey(rows), request.Node.Store.Conflicts);
         var unlinked = SharedChanges.Tables(rows, request.Node.Definitions).SelectMany(static table => table.Definition.Sites).Distinct()
             .Where(name => name != own?.Name && sites.TrueForAll(site => site.Row.Name != name)).ToList();
-        return new Result.SitesListed(rows.Position.Revision, own, sites, unlinked, conflicts.Open, conflicts.Lost.Values.Sum());
+        return new Result.SitesListed(
+                rows.Position.Revision, own, sites, unlinked, conflicts.Open, conflicts.Lost.Values.Sum(),
+                request.Node.Sites.Warnings.Find(rows));
     });
 }

@@ -36,11 +36,11 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
 
         // The link may move its position meanwhile. To set it back does no harm: changes that come twice change nothing.
         var put = urls.IsEmpty
-            ? OwnSite.For(name, request.Node.Options.ClusterId, own).ToPut()
+            ? (OwnSite.For(name, request.Node.Options.ClusterId, own) with { SetBackTime = null }).ToPut()
             : ((known ?? new SiteRow(urls, 0, [])) with { Name = name, Urls = urls, IsSuspended = false }).ToPut();
-        // Who names a restored cluster says that it is that site.
-        var resumed = others.Where(other => urls.IsEmpty && other.IsSuspended)
-            .Select(static other => (other with { IsSuspended = false }).ToPut());
+        // Who names a restored cluster says that it is that site. Naming also dismisses the warnings of the past.
+        var resumed = others.Where(other => urls.IsEmpty && (other.IsSuspended || other.GapTime is not null))
+            .Select(static other => (other with { IsSuspended = false, GapTime = null }).ToPut());
         return Plan.Propose(
             EntryCodec.EncodeTransactionOf(EntryFormats.OfLeaderless, Transaction.Of([put, .. resumed])));
     }

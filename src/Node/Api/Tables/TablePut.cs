@@ -85,6 +85,8 @@ internal sealed class TablePut(string table, StatedDefinition stated, bool isFor
         after = SharingChange.KeepRules(rows, found?.Definition, after);
         _endsSharing = found is { Definition.Sites.IsEmpty: false } && after.Sites.IsEmpty;
         _notes = DefinitionNotes.Of(stated, found?.Definition, after);
+        var hidden = HiddenColumns.WarningsOf(rows, table, found?.Definition, after);
+        _notes = _notes with { Warnings = _notes.Warnings.AddRange(hidden) };
         var stored = DefinitionWriter.Stored(after);
         var growth = Definitions.BytesOf(table, stored.Length) - (found?.Bytes ?? 0);
         var most = request.Node.Definitions.Most;

@@ -99,6 +99,10 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
         {
             fault ??= SharedLimits.CheckBranch(rows, tables, transaction.Then, SharedLimits.MostItems)
                 ?? SharedLimits.CheckBranch(rows, tables, transaction.Else, SharedLimits.MostItems);
+            if (fault is null)
+            {
+                return SharedTransactionSize.Check(request.Node, rows, tables.Values, transaction);
+            }
         }
 
         return fault is null ? null : Refusals.OfInput(fault);

@@ -23,11 +23,13 @@ internal static class SiteList
 
     public static ValueTask ShowAsync(Call call, Result.SitesListed listed)
     {
-        var (revision, own, sites, unlinked, open, lost) = listed;
+        var (revision, own, sites, unlinked, open, lost, warnings) = listed;
         call.SetHeaders(StatusCodes.Status200OK, revision);
         var body = new SitesBody(
             own?.Name, own is null ? null : SiteIds.Text(own.Lineage), Product.Version, open, lost,
-            (long)call.Api.Options.SiteBacklog.TotalMilliseconds, unlinked, [.. sites.Select(site => Show(site, call.Api.Time))]);
+            (long)call.Api.Options.SiteBacklog.TotalMilliseconds, unlinked,
+            own?.Format ?? PageFormats.First, [.. warnings.Select(static warning => warning.Text)],
+            [.. sites.Select(site => Show(site, call.Api.Time))]);
         return AnswerJson.EndAsync(call, body, AnswerJson.Default.SitesBody);
     }
 
@@ -40,7 +42,8 @@ internal static class SiteList
             Lineage: row.Id == 0 ? null : SiteIds.Text(row.Lineage),
             HeardMsAgo: link.Heard is { } heard ? (long)time.GetElapsedTime(heard).TotalMilliseconds : null,
             ClockOffsetMs: (long?)link.ClockOffset?.TotalMilliseconds,
-            link.Version, link.Behind, (long)link.Lag(time).TotalMilliseconds, backlog.Revisions, (long)backlog.Age.TotalMilliseconds, link.Copying,
+            link.Version, row.Format, link.Behind, (long)link.Lag(time).TotalMilliseconds, backlog.Revisions,
+            (long)backlog.Age.TotalMilliseconds, link.Copying,
             Waits: link.Fault?.Message,
             Reason: link.Fault is null ? null : LinkFault.NameOf(link.Fault.Reason),
             Comparison: new SiteComparisonBody(
@@ -69,6 +72,8 @@ internal sealed record SitesBody(
     [Described("Versions that lost, and are kept to be read.")] long Lost,
     [Described("For how long history is kept for a site that is away.")] long BacklogLimitMs,
     [Described("Sites that tables are shared with, and that are not linked.")] IReadOnlyList<string> Unlinked,
+    [Described("The newest format of changes that this site takes: 3 from state version 6 on.")] int Format,
+    [Described("Risks for shared rows that stop no link, each with what to do.")] IReadOnlyList<string> Warnings,
     SiteBody[] Items);
 
 internal sealed record SiteBody(
@@ -81,6 +86,7 @@ internal sealed record SiteBody(
     [Described("When it was last heard; absent before that.")] long? HeardMsAgo,
     [Described("How far its clock is ahead; absent until it was heard.")] long? ClockOffsetMs,
     [Described("The version of its program; absent until it was heard.")] string? Version,
+    [Described("The newest format of changes that it takes; 1 until it was heard.")] int Format,
     [Described("How many of its revisions are not here yet.")] long Behind,
     [Described("For how long something of it has been missing here.")] long LagMs,
     [Described("How many revisions of this cluster it has not confirmed.")] long Backlog,

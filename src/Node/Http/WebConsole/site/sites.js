@@ -63,7 +63,7 @@ export function mount(root) {
 
   async function show() {
     try {
-      const { name, conflicts, lost, items, unlinked } = await get('/v1/sites?wait=1s', {
+      const { name, conflicts, lost, items, unlinked, warnings } = await get('/v1/sites?wait=1s', {
         signal: ending.signal,
         patience: 4000,
       });
@@ -73,6 +73,7 @@ export function mount(root) {
       said.replaceChildren(
         ...(items.length === 0 ? [notice('', 'No other cluster is linked with this one.')] : []),
         ...unlinked.map(site => notice('', `Tables are shared with ${site}, which is not linked.`)),
+        ...(warnings ?? []).map(text => notice('warn', `Warning: ${text}.`)),
       );
       const rows = items.map(site => [site, toldOf(site)]);
       if (

@@ -1,0 +1,84 @@
+using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Sites;
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>
+/// Rejects a transaction that another site has too little disk space for. That site must apply it at once, so all
+/// later writes of the link would wait behind it.
+/// </summary>
+internal static class SharedTransactionSize
+{
+    /// <summary>A write of one long row can't be split, and a low disk elsewhere must not stop this site.</summary>
+    private const long AlwaysAccepted = 3L * Transaction.MaximumMadeValueLength;
+
+    /// <summary>About the length of a tombstone without its key.</summary>
+    private const int TombstoneBytes = 64;
+
+    /// <summary>The rejection; null when all sites had the space when they were last heard.</summary>
+    public static Problem? Check(NodeServices node, IRowReader rows, IEnumerable<Table> tables, Transaction transaction)
+    {
+        var tablesBySite = tables
+            .SelectMany(static table => table.Definition.Sites, static (table, site) => (table.Name, Site: site))
+            .GroupBy(static one => one.Site, static one => one.Name);
+        foreach (var shared in tablesBySite)
+        {
+            if (node.Sites?.LinkOf(shared.Key)?.MaxWeight is not { } told)
+            {
+                continue;
+            }
+
+            var maximum = Math.Max(told, AlwaysAccepted);
+            if (Exceeds(rows, transaction.Then, shared, maximum) || Exceeds(rows, transaction.Else, shared, maximum))
+            {
+                return new Problem(
+                    ProblemCode.DiskFull,
+                    $"the disks of the site {shared.Key} can take a transaction of {ByteSize.Show(maximum)} with the "
+                    + "rows that it replaces, and this one is longer; nothing was done: split it, or give that site's "
+                    + "disks more room");
+            }
+        }
+
+        return null;
+    }
+
+    private static bool Exceeds(
+        IRowReader rows, IEnumerable<Operation> branch, IEnumerable<string> tables, long maximum)
+    {
+        var writes = branch
+            .SelectMany(static one => one.Touches(), static (one, keys) => (Operation: one, Keys: keys))
+            .Where(write => write.Keys.Writes && tables.Contains(write.Keys.Table))
+            .ToList();
+
+        // Most disks have the space for so many of the longest rows, so no row is read.
+        if (writes.TrueForAll(static write => write.Keys.End is null) && writes.Count * AlwaysAccepted <= maximum)
+        {
+            return false;
+        }
+
+        return writes
+            .DistinctBy(static write => (write.Keys.Table, Convert.ToHexString(write.Keys.Start.Span), write.Keys.End))
+            .Sum(write => WeightOf(rows, write.Operation, write.Keys)) > maximum;
+    }
+
+    /// <summary>What <see cref="ChangeParts"/> will count at the other site. Each changed row travels whole.</summary>
+    private static long WeightOf(IRowReader rows, Operation operation, TouchedKeys keys)
+    {
+        if (operation is Operation.DeleteRange range)
+        {
+            var size = rows.SizeOf(range.Table, new KeyRange(range.Start, range.End));
+            return (size.Bytes / 2) + (size.Rows * TombstoneBytes);
+        }
+
+        long stored = rows.Get(keys.Table, keys.Start.Span, rows.Position.Revision)?.Value.Length ?? 0;
+        return operation switch
+        {
+            Operation.Delete => stored / 2,
+            Operation.Put put => stored + put.Value.Length,
+            Operation.Patch patch => (2 * stored) + patch.Value.Length,
+            _ => 2 * stored,
+        };
+    }
+}

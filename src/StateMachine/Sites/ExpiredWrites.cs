@@ -1,0 +1,75 @@
+using RaftCluster.StateMachine.Versions;
+using RaftCluster.StateMachine.Versions.Merging;
+
+namespace RaftCluster.StateMachine.Sites;
+
+/// <summary>Brings back the writes of a merged row that expired at one site while another kept the row alive.</summary>
+/// <remarks>
+/// The expiry of a merged row is a delete. The record still lists the deadlines at which the deleted writes ended, and
+/// a write returns from a site that has a later deadline for it. A write that a record has seen and does not list is
+/// removed for good, and that wins every merge. So sites that keep no such lists come to the same rows.
+/// </remarks>
+internal static class ExpiredWrites
+{
+    /// <summary>Each outage can add one to a row that lives on. To drop one only removes that write for good.</summary>
+    private const int MaximumListed = 16;
+
+    /// <summary>The expired writes that a record lists.</summary>
+    public static IEnumerable<Stamp> Of(SharedRecord record) => record.Versions.Merged is { IsBranched: true } merged
+        ? record.Expiries.Timed().Where(stamp => !merged.Writes.Contains(stamp))
+        : [];
+
+    /// <summary>A record's row, with the expired writes that another record has kept alive.</summary>
+    public static RowVersions Revive(SharedRecord record, SharedRecord other)
+    {
+        if (record.Expiries.IsEmpty || record.Versions.Merged is not { } row
+            || other.Versions.Merged is not { IsBranched: true } alive)
+        {
+            return record.Versions;
+        }
+
+        var renewed = Of(record)
+            .Where(stamp => other.Expiries.Of(stamp) is { IsTimed: true } later
+                && later.Deadline > record.Expiries.Of(stamp).Deadline)
+            .ToList();
+        var branches = alive.Branches.Where(branch => renewed.Contains(branch.Stamp)).ToList();
+        return branches.Count == 0
+            ? record.Versions
+            : RowVersions.Of(MergedRow.Of(row.Seen, row.Last, row.Branches.Concat(branches), row.Sums));
+    }
+
+    /// <summary>Adds the writes that are expired once two records have merged.</summary>
+    /// <param name="expiries">Those of the merged row.</param>
+    /// <param name="both">The merged row.</param>
+    /// <param name="one">One record.</param>
+    /// <param name="other">The other one.</param>
+    public static Expiries AfterMerge(Expiries expiries, RowVersions both, SharedRecord one, SharedRecord other)
+    {
+        if (both.Merged is not { } merged || (one.Expiries.IsEmpty && other.Expiries.IsEmpty))
+        {
+            return expiries;
+        }
+
+        var expired = Of(one).Union(Of(other))
+            .Where(stamp => !merged.Writes.Contains(stamp) && !HasRemoved(one, stamp) && !HasRemoved(other, stamp));
+        return List(expiries, expired, one.Expiries.With(other.Expiries));
+    }
+
+    /// <summary>Adds the expired writes of a row after a local write. A delete or a new row has none.</summary>
+    public static Expiries AfterWrite(Expiries expiries, RowVersions written, SharedRecord before) =>
+        written.Merged is { IsThere: true } && before.Versions.Merged is { IsThere: true }
+            ? List(expiries, Of(before), before.Expiries)
+            : expiries;
+
+    /// <summary>Adds all writes of a row that has just expired.</summary>
+    public static Expiries AfterEnd(Expiries expiries, SharedRecord before) =>
+        before.Versions.Merged is { IsBranched: true }
+            ? List(expiries, before.Expiries.Timed(), before.Expiries)
+            : expiries;
+
+    private static bool HasRemoved(SharedRecord record, Stamp write) =>
+        record.Versions.Seen.Has(write) && record.Expiries.Of(write).IsNever;
+
+    private static Expiries List(Expiries expiries, IEnumerable<Stamp> writes, Expiries deadlines) =>
+        writes.Order().TakeLast(MaximumListed).Aggregate(expiries, (all, one) => all.With(one, deadlines.Of(one)));
+}

@@ -1,0 +1,31 @@
+using System.Text.Json;
+
+namespace RaftCluster.StateMachine.Versions.Merging;
+
+/// <summary>Counts the parts of a merged row, for each of which a merge needs memory.</summary>
+public static class MergedItems
+{
+    /// <summary>The columns of a row or patch, and the elements and members of its sets and maps.</summary>
+    public static long Count(IReadOnlyDictionary<string, ColumnForm> forms, JsonElement row) =>
+        row.ValueKind != JsonValueKind.Object
+            ? 0
+            : row.EnumerateObject().Sum(
+                member => (forms.GetValueOrDefault(member.Name).Rule, member.Value.ValueKind) switch
+                {
+                    (ColumnRule.Set, JsonValueKind.Array) => member.Value.GetArrayLength(),
+                    (ColumnRule.Map, JsonValueKind.Object) => member.Value.GetPropertyCount(),
+                    _ => 1L,
+                });
+
+    /// <inheritdoc cref="Count(IReadOnlyDictionary{string, ColumnForm}, JsonElement)"/>
+    public static long Count(IReadOnlyDictionary<string, ColumnForm> forms, ReadOnlyMemory<byte> json)
+    {
+        using var row = JsonIdentity.Parse(json);
+        return Count(forms, row.RootElement);
+    }
+
+    /// <summary>Says that a write passes the limit.</summary>
+    public static string Excess(long maximum) =>
+        $"gives the row more than {maximum} columns, elements and members, which is the most with this node's memory: "
+        + "spread them over more rows, or give the nodes of all sites more memory";
+}
