@@ -46,6 +46,9 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
     /// </summary>
     public const int Undecided = 1;
 
+    /// <summary>The newest state version of the releases that did not note theirs in a new data folder.</summary>
+    public const int LastWithoutFolderVersion = 5;
+
     /// <summary>The oldest state version whose nodes can read an <see cref="Origin"/>.</summary>
     public const int FirstWithOrigin = 6;
 

@@ -52,6 +52,12 @@ public sealed record ConsensusOptions
     /// <summary>Whether a new cluster raises its state version at once, as far as all its members can apply.</summary>
     public bool BeginsWithNewest { get; init; }
 
+    /// <summary>
+    /// The newest state version of the release that began the cluster. A cluster that still waits for a member's first
+    /// start goes no further by itself, so that it can be rolled back to that release.
+    /// </summary>
+    public int BegunWith { get; init; } = EntryCodec.Format;
+
     /// <summary>What every node can apply, without having said so.</summary>
     public const int FirstVersion = 2;
 

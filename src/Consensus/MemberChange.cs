@@ -27,7 +27,11 @@ public abstract record MemberChange(string Id)
 
     /// <summary>Newer entries may be proposed from now on, if all members can apply them.</summary>
     /// <param name="StateVersion">Up to which version.</param>
-    internal sealed record Raise(int StateVersion) : MemberChange("");
+    internal sealed record Raise(int StateVersion) : MemberChange("")
+    {
+        /// <summary>How far a cluster that has no state version yet may go beyond what is requested.</summary>
+        public int MaximumIfNew { get; init; } = int.MaxValue;
+    }
 
     /// <summary>A member belongs to the cluster no more.</summary>
     public sealed record Remove(string Id) : MemberChange(Id)

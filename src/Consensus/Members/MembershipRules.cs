@@ -87,7 +87,7 @@ internal sealed class MembershipRules(TimeSpan silence, long reach)
             ? Refuse(MembershipRefusal.ChangeInProgress, "an earlier change of the membership is not committed yet")
             : (change, held) switch
             {
-                (MemberChange.Raise raise, _) => DecideRaise(view, raise.StateVersion),
+                (MemberChange.Raise raise, _) => DecideRaise(view, raise),
                 (MemberChange.Add add, null) when FindPlace(view, add.Member) is { } place => DecideNew(
                     view with { Current = view.Current.Without(place.Id) }, place with { Member = add.Member }),
                 (MemberChange.Add add, null) => DecideNew(view, new ConfiguredMember(add.Member, MemberRole.Learner, add.Promotion)),
@@ -126,14 +126,16 @@ internal sealed class MembershipRules(TimeSpan silence, long reach)
 
     private static MembershipDecision.Refuse Refuse(MembershipRefusal reason, string detail) => new(reason, detail);
 
-    private static MembershipDecision DecideRaise(MembershipView view, int version)
+    private static MembershipDecision DecideRaise(MembershipView view, MemberChange.Raise raise)
     {
+        var version = raise.StateVersion;
+
         // A new cluster takes all that its members can apply.
         var isNew = (version == ClusterConfiguration.Undecided && view.Current.StateVersion == 0)
             || view.Current.StateVersion == ClusterConfiguration.Undecided;
         if (isNew)
         {
-            version = Math.Max(version, view.CommonStateVersion);
+            version = Math.Max(version, Math.Min(view.CommonStateVersion, raise.MaximumIfNew));
         }
 
         if (version <= view.Current.StateVersion)

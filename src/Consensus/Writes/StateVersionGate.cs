@@ -65,8 +65,7 @@ internal sealed class StateVersionGate(
                 return true;
             }
 
-            var raise = new MemberChange.Raise(ClusterConfiguration.Undecided);
-            var answer = await Change(raise, cancellation).ConfigureAwait(false);
+            var answer = await RaiseAsync(ClusterConfiguration.Undecided, cancellation).ConfigureAwait(false);
             _mayBeNew &= answer is not MembershipAnswer.Done;
             return answer is MembershipAnswer.Done or MembershipAnswer.Refused;
         }
@@ -101,7 +100,7 @@ internal sealed class StateVersionGate(
                 MembershipAnswer answer;
                 using (await _raising.TakeAsync(cancellation).ConfigureAwait(false))
                 {
-                    answer = await Change(new MemberChange.Raise(version), cancellation).ConfigureAwait(false);
+                    answer = await RaiseAsync(version, cancellation).ConfigureAwait(false);
                 }
 
                 switch (answer)
@@ -125,4 +124,7 @@ internal sealed class StateVersionGate(
             return new Proposal.NotLeader(); // Nothing was proposed.
         }
     }
+
+    private ValueTask<MembershipAnswer> RaiseAsync(int version, CancellationToken cancellation) =>
+        Change(new MemberChange.Raise(version) { MaximumIfNew = options.BegunWith }, cancellation);
 }

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Configuration;
 
@@ -36,6 +37,12 @@ public sealed record NodeIdentity
     /// <summary>The members then, as the option <c>--members</c> has them; who they are since is in the file <c>configuration</c>.</summary>
     public required ImmutableArray<string> Members { get; init; }
 
+    /// <summary>
+    /// The newest state version of the release that made the folder. Releases before 0.4.0 wrote none, and ignore it.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public int? MadeWith { get; init; }
+
     /// <summary>The identity that a node with these options has when it is new.</summary>
     public static NodeIdentity Of(NodeOptions options) => new()
     {
@@ -47,6 +54,7 @@ public sealed record NodeIdentity
         Http = Addresses.Show(options.Http),
         Peer = options.Peer.ToString(),
         Members = [.. options.Members.Select(Addresses.Show)],
+        MadeWith = EntryCodec.Format,
     };
 
     /// <summary>Why a node of this identity must not use a folder of <paramref name="held"/>; null when it may.</summary>

@@ -103,7 +103,7 @@ internal static partial class ClusterJoin
             ClusterId = members.Id!.Value,
             Members = [.. members.ToConfiguration().Configuration.Members.Select(member => member.Member)],
         }) with
-        { Epoch = members.Epoch };
+        { Epoch = members.Epoch, MadeWith = null }; // An older release may have begun the cluster.
         if (options.Stated.Cluster && options.Cluster != members.Cluster)
         {
             return new StartFault(ExitCode.JoinRefused, $"{options.Node} can't join: the cluster is '{members.Cluster}', not '{options.Cluster}'");

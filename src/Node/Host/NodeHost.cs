@@ -118,6 +118,7 @@ internal sealed partial class NodeHost(
             await using var consensus = ConsensusNode.Open(
                 OptionsOf(options) with
                 {
+                    BegunWith = folder.Identity.MadeWith ?? ClusterConfiguration.LastWithoutFolderVersion,
                     Room = () => space.Room,
                     RoomNow = space.LookNow,
                     Measures = diagnosis.Metrics.Consensus,

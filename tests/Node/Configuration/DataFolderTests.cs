@@ -73,7 +73,8 @@ public sealed class DataFolderTests : IDisposable
               "peer": "127.0.0.1:2",
               "members": [
                 "n1=http://127.0.0.1:1/127.0.0.1:2"
-              ]
+              ],
+              "madeWith": 6
             }
             """,
             File.ReadAllText(Path.Combine(Data, "identity.json")));

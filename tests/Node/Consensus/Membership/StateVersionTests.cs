@@ -125,6 +125,24 @@ public sealed class StateVersionTests
     }
 
     [Fact]
+    public async Task A_late_member_does_not_close_the_way_back_to_the_release_that_began_the_cluster()
+    {
+        static ConsensusOptions Upgraded(ConsensusOptions options) => Beginning(options) with { BegunWith = 5 };
+        await using var cluster = TestCluster.Make(3);
+        await cluster.StartAsync("n1", with: options => Beginning(options) with { StateVersion = 5 });
+        await cluster.StartAsync("n2", with: options => Beginning(options) with { StateVersion = 5 });
+        await DoneAsync(cluster, OfFormat1);
+        await RestartAsync(cluster, "n1", Upgraded);
+        await RestartAsync(cluster, "n2", Upgraded);
+        var undecided = (await cluster.LeaderAsync(Cancellation)).Status.Configuration;
+
+        await cluster.StartAsync("n3", with: options => Beginning(options) with { Failover = FailoverMode.Manual });
+
+        await UntilAsync(cluster, status => status.Configuration > undecided);
+        Assert.Equal(5, (await cluster.LeaderAsync(Cancellation)).Status.StateVersion);
+    }
+
+    [Fact]
     public async Task A_node_with_a_new_disk_does_not_take_an_old_cluster_for_new()
     {
         await using var cluster = TestCluster.Make(3);
