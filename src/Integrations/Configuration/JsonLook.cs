@@ -22,6 +22,11 @@ internal static partial class JsonLook
             return IsObject(rest) || UnclosedComment().IsMatch(rest);
         }
 
+        if (Interval().IsMatch(rest))
+        {
+            return false;
+        }
+
         var items = WithoutComments(rest.TrimStart("[ \t\r\n"));
         return IsObject(items) || FirstItem().IsMatch(items);
     }
@@ -76,6 +81,10 @@ internal static partial class JsonLook
         """,
         Options)]
     private static partial Regex FirstItem();
+
+    /// <summary>A range of numbers or versions, as NuGet and Maven write them.</summary>
+    [GeneratedRegex("""^\[ [\w.+\s-]* , [\w.+\s-]* [)\[] \s* \z | ^\[ [\w.+\s-]* , \s* \d+(\.\d+){2} """, Options)]
+    private static partial Regex Interval();
 
     [GeneratedRegex("""^/\* \s [^{]* \{ \s* " """, Options)]
     private static partial Regex UnclosedComment();
