@@ -135,6 +135,27 @@ public sealed class SilenceTests : NodeTests
         Assert.True(time.Now > TimeSpan.FromMinutes(1));
     }
 
+    [Fact]
+    public void Upload_is_given_up_only_after_a_pause_far_beyond_its_own_pace()
+    {
+        var time = new VirtualTime(jumps: false);
+        using var http = new HttpMessageInvoker(new Interceptor(_ => Task.Delay(Timeout.Infinite, Cancellation)));
+        var monitor = new NodeMonitor(new() { Endpoints = [Script.N1, Script.N2], Time = time }, http);
+        var limits = new AttemptLimits(TimeSpan.FromSeconds(10), Patiences.Endless, LeavesSilentNode: true);
+        using var timer = new AttemptTimer(monitor, Script.N1, limits, Cancellation);
+        timer.Sent(1 << 20);
+        time.Advance(TimeSpan.FromSeconds(8));
+        timer.Sent(1 << 20);
+
+        time.Advance(TimeSpan.FromSeconds(20));
+        timer.Tick();
+        Assert.False(timer.Token.IsCancellationRequested);
+
+        time.Advance(TimeSpan.FromSeconds(13));
+        timer.Tick();
+        Assert.True(timer.Token.IsCancellationRequested);
+    }
+
     private static LockOptions Long => new() { TimeToLive = Hour };
 
     private static Task<bool> ReleasedAsync(LockHandle held) => held.ReleaseAsync(Cancellation);

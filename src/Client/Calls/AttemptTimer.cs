@@ -15,6 +15,9 @@ internal sealed class AttemptTimer : IDisposable
     /// <summary>Bytes a second below which an upload that sits in buffers counts as lost.</summary>
     private const double SlowestUpload = 1024;
 
+    /// <summary>An upload counts as quiet only after this many times the longest pause between its parts.</summary>
+    private const int PausesUntilQuiet = 4;
+
     private readonly NodeMonitor _monitor;
     private readonly Uri _endpoint;
     private readonly AttemptLimits _limits;
@@ -23,6 +26,7 @@ internal sealed class AttemptTimer : IDisposable
     private readonly ITimer _timer;
     private long _movedAt;
     private long _uploadLength;
+    private long _longestPauseTicks;
     private volatile bool _isDisposed;
 
     internal AttemptTimer(NodeMonitor monitor, Uri endpoint, AttemptLimits limits, CancellationToken cancellation)
@@ -52,7 +56,13 @@ internal sealed class AttemptTimer : IDisposable
     /// <param name="length">The length of the whole body.</param>
     internal void Sent(int length)
     {
-        Volatile.Write(ref _uploadLength, length);
+        // The first part has also waited for the connection, which says nothing about the link's rate.
+        if (Interlocked.Exchange(ref _uploadLength, length) > 0)
+        {
+            var pause = Time.GetElapsedTime(Volatile.Read(ref _movedAt));
+            Volatile.Write(ref _longestPauseTicks, Math.Max(_longestPauseTicks, pause.Ticks));
+        }
+
         Volatile.Write(ref _movedAt, Time.GetTimestamp());
     }
 
@@ -77,7 +87,11 @@ internal sealed class AttemptTimer : IDisposable
         // Buffers and proxies hide how an upload's last part moves. It has time for as long as its node is heard.
         var mayBeUploading = elapsed.TotalSeconds < Volatile.Read(ref _uploadLength) / SlowestUpload;
         var activeAt = mayBeUploading ? Math.Max(movedAt, _monitor.HeardAt(_endpoint)) : movedAt;
-        var left = Shorter(_limits.Idle - Time.GetElapsedTime(activeAt), _limits.Total - elapsed);
+
+        // On a link that an upload fills, probes are lost or late, so the upload's own pace is the better witness.
+        var usualPause = TimeSpan.FromTicks(mayBeUploading ? Volatile.Read(ref _longestPauseTicks) : 0);
+        var idle = Longer(_limits.Idle, usualPause * PausesUntilQuiet);
+        var left = Shorter(idle - Time.GetElapsedTime(activeAt), _limits.Total - elapsed);
         if (left <= TimeSpan.Zero)
         {
             End();
@@ -86,7 +100,8 @@ internal sealed class AttemptTimer : IDisposable
 
         var isWatched = mayBeUploading || _monitor.HasAlternative(_endpoint);
         var isQuiet = Time.GetElapsedTime(movedAt) >= _monitor.Interval;
-        if (isWatched && isQuiet && _monitor.Check(_endpoint) && _limits.LeavesSilentNode)
+        var isOverdue = Time.GetElapsedTime(movedAt) >= usualPause * PausesUntilQuiet;
+        if (isWatched && isQuiet && _monitor.Check(_endpoint) && isOverdue && _limits.LeavesSilentNode)
         {
             Reason = "it fell silent, or is cut off from the others";
             End();
@@ -118,4 +133,6 @@ internal sealed class AttemptTimer : IDisposable
     }
 
     private static TimeSpan Shorter(TimeSpan one, TimeSpan other) => one < other ? one : other;
+
+    private static TimeSpan Longer(TimeSpan one, TimeSpan other) => one > other ? one : other;
 }

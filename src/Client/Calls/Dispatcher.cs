@@ -298,6 +298,12 @@ internal sealed class Dispatcher(
             return remaining;
         }
 
+        // Buffers hide the first seconds of a long upload, and a repeat elsewhere would have to cross the same link.
+        if (call.Body is { Length: > NotedContent.PartLength * 4 } && patience != Patiences.Endless)
+        {
+            return remaining;
+        }
+
         if (patience == Patiences.Endless)
         {
             // A silent node must not hold the call for ever. Each attempt gets longer, so that a slow answer arrives

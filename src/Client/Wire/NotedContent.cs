@@ -10,7 +10,7 @@ namespace RaftCluster.Client;
 internal sealed class NotedContent(ReadOnlyMemory<byte> body, AttemptTimer timer) : HttpContent
 {
     /// <summary>A longer body goes out in parts, each of which tells the timer that the link carries bytes.</summary>
-    private const int PartLength = 16 << 10;
+    internal const int PartLength = 16 << 10;
 
     private volatile bool _begun;
 
