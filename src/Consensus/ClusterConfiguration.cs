@@ -76,6 +76,9 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
     /// </summary>
     public ulong Origin { get; init; }
 
+    /// <summary>Whether the <see cref="Origin"/> is in the log before every write. Its lowest bit says so.</summary>
+    public bool OriginPrecedesWrites => (Origin & 1) == 1;
+
     /// <summary>Those with a vote.</summary>
     public IEnumerable<ConfiguredMember> Voters => Members.Where(member => member.IsVoter);
 

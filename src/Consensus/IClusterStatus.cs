@@ -29,6 +29,12 @@ public interface IClusterStatus
     /// </remarks>
     ulong HistoryId { get; }
 
+    /// <summary>
+    /// The random number that the cluster drew before its first write; 0 if it drew none then. It is null on a node
+    /// that has no write yet and does not lead, because the number may still come with the log.
+    /// </summary>
+    ulong? SessionOrigin => 0;
+
     /// <summary>What it has to say of itself to who measures, now. Made anew for each call; it may read from the log.</summary>
     ConsensusFigures Figures => ConsensusFigures.None;
 

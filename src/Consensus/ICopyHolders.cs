@@ -83,6 +83,9 @@ internal interface ICopyDuties
 
     /// <summary>Whether a member has begun to hand its partitions over for its removal, under any leader.</summary>
     bool IsLeaving(string node);
+
+    /// <summary>Whether the cluster has a table without a leader.</summary>
+    bool HasTables { get; }
 }
 
 /// <summary>Why a member can't be removed now.</summary>

@@ -31,6 +31,9 @@ public abstract record MemberChange(string Id)
     {
         /// <summary>How far a cluster that has no state version yet may go beyond what is requested.</summary>
         public int MaximumIfNew { get; init; } = int.MaxValue;
+
+        /// <summary>Whether the cluster has no write, and none is proposed until this is decided.</summary>
+        public bool PrecedesWrites { get; init; }
     }
 
     /// <summary>A member belongs to the cluster no more.</summary>
@@ -82,7 +85,11 @@ public abstract record MembershipAnswer
     /// <summary>It is committed, or was so before.</summary>
     /// <param name="Now">The configuration that holds now.</param>
     /// <param name="Changed">Whether anything had to be changed.</param>
-    public sealed record Done(ConfigurationAt Now, bool Changed) : MembershipAnswer;
+    public sealed record Done(ConfigurationAt Now, bool Changed) : MembershipAnswer
+    {
+        /// <summary>What the change may have cost; null for nothing.</summary>
+        public string? Warning { get; init; }
+    }
 
     /// <summary>Nothing was done: this node does not lead, or leads no more since it had to hand over first.</summary>
     public sealed record NotLeader : MembershipAnswer;

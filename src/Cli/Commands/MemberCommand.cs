@@ -208,6 +208,11 @@ internal static class MemberCommand
 
     private static async Task<int> ShowAsync(CommandContext context, MembershipInfo info)
     {
+        if (info.Warning is { } warning)
+        {
+            await context.Terminal.Error.WriteLineAsync($"raftctl: warning: {RowText.Printable(warning)}.");
+        }
+
         if (context.Json)
         {
             await context.Terminal.Out.WriteLineAsync(JsonSerializer.Serialize(

@@ -160,7 +160,7 @@ internal sealed class Dispatcher(
             return false;
         }
 
-        session.Observe(answer.Headers.Session, answer.Headers.Revision, advances: false);
+        session.Observe(answer.Headers.Session, answer.Headers.Revision, advances: false, refuses: true);
         return session.Token != sent;
     }
 

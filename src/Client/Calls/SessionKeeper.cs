@@ -11,6 +11,9 @@ internal sealed class SessionKeeper
     /// <summary>A token begins with its format and the cluster's id, which a restore draws anew.</summary>
     private const int HistoryLength = 12;
 
+    /// <summary>Then comes a mark that a new cluster draws. Only the tokens of an empty node may lack it.</summary>
+    private const int MarkedHistoryLength = 17;
+
     private volatile Held? _held;
 
     internal string? Token
@@ -20,7 +23,7 @@ internal sealed class SessionKeeper
         set => _held = value is null ? null : new Held(value, Revision: null);
     }
 
-    /// <summary>Whether the cluster was restored or recovered since it gave out the request's session token.</summary>
+    /// <summary>Whether the cluster was restored, recovered or made anew since it gave out the request's session token.</summary>
     internal static bool IsRefused(Problem? problem) =>
         problem is { Status: (int)HttpStatusCode.BadRequest, Field: "Raft-Session" };
 
@@ -28,18 +31,20 @@ internal sealed class SessionKeeper
     /// <param name="token">The token.</param>
     /// <param name="revision">The revision the answer stands on.</param>
     /// <param name="advances">Whether the answer is at least as new as any token this client could have had before.</param>
-    internal void Observe(string? token, long? revision, bool advances)
+    /// <param name="refuses">Whether the answer refuses the session token that was sent.</param>
+    internal void Observe(string? token, long? revision, bool advances, bool refuses = false)
     {
         if (token is null)
         {
             return;
         }
 
+        var length = refuses || revision > 0 ? MarkedHistoryLength : HistoryLength;
         while (true)
         {
             var held = _held;
             var newer = held is null
-                || (held.Revision is { } known ? revision >= known || AreOfTwoHistories(token, held.Token) : advances);
+                || (held.Revision is { } known ? revision >= known || Differ(token, held.Token, length) : advances);
             if (!newer || held?.Token == token
                 || Interlocked.CompareExchange(ref _held, new Held(token, revision), held) == held)
             {
@@ -48,9 +53,8 @@ internal sealed class SessionKeeper
         }
     }
 
-    private static bool AreOfTwoHistories(string one, string other) =>
-        Math.Min(one.Length, other.Length) > HistoryLength
-        && string.CompareOrdinal(one, 0, other, 0, HistoryLength) != 0;
+    private static bool Differ(string one, string other, int length) =>
+        Math.Min(one.Length, other.Length) > HistoryLength && string.CompareOrdinal(one, 0, other, 0, length) != 0;
 
     private sealed record Held(string Token, long? Revision);
 }

@@ -15,6 +15,9 @@ public sealed record MembershipInfo
     /// <summary>The cluster's state version: the newest format of log entries that it may use.</summary>
     public int StateVersion { get; init; }
 
+    /// <summary>After a removal without a hand-over: which writes may be lost. Otherwise null.</summary>
+    public string? Warning { get; init; }
+
     /// <summary>All members, by id.</summary>
     public IReadOnlyList<ListedMember> Members
     {

@@ -44,6 +44,22 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
     public ulong HistoryId => _parts.Copies.HistoryId;
 
     /// <inheritdoc/>
+    public ulong? SessionOrigin
+    {
+        get
+        {
+            // In this order: a node that has a write has the configurations before it.
+            var isSettled = _parts.Revisions.Reached > 0 || LedTerm != 0;
+            if (Core.Callers.Current is { OriginPrecedesWrites: true } configuration)
+            {
+                return configuration.Origin;
+            }
+
+            return isSettled ? 0UL : null;
+        }
+    }
+
+    /// <inheritdoc/>
     public ConsensusFigures Figures => _parts.Report.Figures;
 
     /// <inheritdoc/>

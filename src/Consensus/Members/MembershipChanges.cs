@@ -104,12 +104,20 @@ internal sealed partial class MembershipChanges(
                 return await ConcludeAsync(change, decision, cancellation).ConfigureAwait(false);
             }
 
-            if (await _replicas.AwaitAsync(change, next, () => View, cancellation).ConfigureAwait(false) is { } waits)
+            var verdict = await _replicas.AwaitAsync(change, next, () => View, cancellation).ConfigureAwait(false);
+            if (verdict.Refusal is { } waits)
             {
                 return LeadsIn(term) ? waits : new MembershipAnswer.NotLeader();
             }
 
-            return await CommitAsync(term, before, change, cancellation).ConfigureAwait(false);
+            var answer = await CommitAsync(term, before, change, cancellation).ConfigureAwait(false);
+            if (verdict.Warning is not { } warning || answer is not MembershipAnswer.Done { Changed: true } done)
+            {
+                return answer;
+            }
+
+            Log.RemovedAsDead(logger, warning);
+            return done with { Warning = warning };
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
         {
@@ -269,5 +277,8 @@ internal sealed partial class MembershipChanges(
 
         [LoggerMessage(1303, LogLevel.Information, "hands over the leadership, since {Member} is this node and is to lose its vote")]
         public static partial void HandsOver(ILogger logger, string member);
+
+        [LoggerMessage(1304, LogLevel.Warning, "{Warning}")]
+        public static partial void RemovedAsDead(ILogger logger, string warning);
     }
 }

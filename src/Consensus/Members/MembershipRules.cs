@@ -146,9 +146,12 @@ internal sealed class MembershipRules(TimeSpan silence, long reach)
         if (version <= Math.Max(view.CommonStateVersion, ClusterConfiguration.Undecided))
         {
             // An upgraded cluster gets no origin: ids that it has given out must keep their meaning.
-            var origin = isNew && version >= ClusterConfiguration.FirstWithOrigin
-                ? view.DrawOrigin()
-                : view.Current.Origin;
+            var origin = view.Current.Origin;
+            if (isNew && version >= ClusterConfiguration.FirstWithOrigin)
+            {
+                origin = raise.PrecedesWrites ? view.DrawOrigin() | 1 : view.DrawOrigin() & ~1UL;
+            }
+
             return new MembershipDecision.Propose(
                 new ClusterConfiguration(view.Current.Members, version) { Origin = origin });
         }

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Net.Sockets;
 
 namespace RaftCluster.Node.Consensus.Members;
 
@@ -10,6 +11,8 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
 {
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
 
+    private static readonly TimeSpan _connectTimeout = TimeSpan.FromSeconds(1);
+
     /// <summary>A removal for which nobody has asked for so long is given up.</summary>
     private static readonly TimeSpan _abandonedAfter = TimeSpan.FromMinutes(1);
 
@@ -19,28 +22,30 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
     /// <summary>The replicas; null while this node serves none.</summary>
     public ICopyDuties? Duties { get; set; }
 
+    /// <summary>Whether a process listens at an address. The system accepts connections for a paused one too.</summary>
+    public Func<PeerAddress, Task<bool>> Listens { get; init; } = ListensAsync;
+
     /// <summary>Waits a few seconds at most.</summary>
     /// <param name="change">What is asked for.</param>
     /// <param name="next">The configuration that comes of it.</param>
     /// <param name="view">What the leader knows at the moment.</param>
     /// <param name="cancellation">Ends the wait.</param>
-    /// <returns>Why the change can't be made now; null when it can.</returns>
-    public async ValueTask<MembershipAnswer.Refused?> AwaitAsync(
+    public async ValueTask<ReplicaVerdict> AwaitAsync(
         MemberChange change, ClusterConfiguration next, Func<MembershipView> view, CancellationToken cancellation)
     {
         var changesVoters = next.Voters.Count() != view().Current.Voters.Count();
         if (Duties is not { } duties || !(changesVoters || change is MemberChange.Remove))
         {
-            return null;
+            return default;
         }
 
         var begun = time.GetTimestamp();
-        var isDead = IsDead(duties, change, view());
+        var isDead = await IsDeadAsync(duties, change, view()).ConfigureAwait(false);
         var wait = await PrepareAsync(duties, change, changesVoters, !isDead, cancellation).ConfigureAwait(false);
         if (wait is not null && !isDead && !IsLeaving(duties, change))
         {
             await AwaitResponseOrDeathAsync(change.Id, view, cancellation).ConfigureAwait(false);
-            isDead = IsDead(duties, change, view());
+            isDead = await IsDeadAsync(duties, change, view()).ConfigureAwait(false);
             if (isDead)
             {
                 wait = await PrepareAsync(duties, change, changesVoters, isAlive: false, cancellation)
@@ -51,7 +56,8 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
         if (wait is null)
         {
             _leaving.TryRemove(change.Id, out _);
-            return null;
+            var losesRows = isDead && change is MemberChange.Remove && duties.HasTables;
+            return new ReplicaVerdict(Refusal: null, losesRows ? DescribeLoss(change.Id) : null);
         }
 
         var now = view();
@@ -62,10 +68,30 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
             _leaving[change.Id] = time.GetTimestamp();
         }
 
-        return new MembershipAnswer.Refused(
+        var refusal = new MembershipAnswer.Refused(
             wait.IsFinal ? MembershipRefusal.WouldLoseQuorum : MembershipRefusal.ChangeInProgress,
-            isDead || responds || wait.IsFinal ? wait.Why : DescribeSilence(duties, change));
+            isDead || responds || wait.IsFinal ? wait.Why : DescribeSilence(duties, change, now));
+        return new ReplicaVerdict(refusal, Warning: null);
     }
+
+    private static async Task<bool> ListensAsync(PeerAddress address)
+    {
+        using var timeout = new CancellationTokenSource(_connectTimeout);
+        using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        try
+        {
+            await socket.ConnectAsync(address.Host, address.Port, timeout.Token).ConfigureAwait(false);
+            return true;
+        }
+        catch (Exception absent) when (absent is SocketException or OperationCanceledException)
+        {
+            return false;
+        }
+    }
+
+    private static string DescribeLoss(string id) =>
+        $"{id} did not answer, and was removed without a hand-over. Writes to tables without a leader that only {id} "
+        + "has, such as those with w=1, are lost";
 
     private static async ValueTask<RemovalWait?> PrepareAsync(
         ICopyDuties duties, MemberChange change, bool changesVoters, bool isAlive, CancellationToken cancellation)
@@ -89,11 +115,23 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
         return why is null ? null : new RemovalWait(why, IsFinal: false);
     }
 
-    /// <summary>A removal that began with a living member turns into that of a dead one only on request.</summary>
-    private bool IsDead(ICopyDuties duties, MemberChange change, MembershipView view) =>
-        change is MemberChange.Remove { IsDead: true }
-            ? !rules.Responds(view, change.Id)
-            : !IsLeaving(duties, change) && rules.UntilDead(view, change.Id) <= TimeSpan.Zero;
+    /// <summary>A member that has begun to leave, or whose process still runs, counts as dead only on request.</summary>
+    private async ValueTask<bool> IsDeadAsync(ICopyDuties duties, MemberChange change, MembershipView view)
+    {
+        if (change is MemberChange.Remove { IsDead: true })
+        {
+            return !rules.Responds(view, change.Id);
+        }
+
+        if (IsLeaving(duties, change) || rules.UntilDead(view, change.Id) > TimeSpan.Zero)
+        {
+            return false;
+        }
+
+        // A member that only loses its vote keeps its rows, and delivers them later.
+        return change is not MemberChange.Remove || !duties.HasTables || view.Current.Find(change.Id) is not { } member
+            || !await Listens(member.Member.Peer).ConfigureAwait(false);
+    }
 
     private bool IsLeaving(ICopyDuties duties, MemberChange change) => change is MemberChange.Remove
         && (duties.IsLeaving(change.Id)
@@ -108,8 +146,22 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
         }
     }
 
-    private string DescribeSilence(ICopyDuties duties, MemberChange change) => IsLeaving(duties, change)
-        ? $"{change.Id} was handing its rows over, and does not answer now: start it again. If it is lost for good, "
-            + $"run 'raftctl member remove {change.Id} --dead', which gives up the rows that only it has"
-        : $"{change.Id} does not answer, and has not been silent long enough to count as dead, so ask again";
+    private string DescribeSilence(ICopyDuties duties, MemberChange change, MembershipView view)
+    {
+        var advice = $"If it is lost for good, run 'raftctl member remove {change.Id} --dead', which gives up the rows "
+            + "that only it has";
+        if (IsLeaving(duties, change))
+        {
+            return $"{change.Id} was handing its rows over, and does not answer now: start it again. {advice}";
+        }
+
+        return rules.UntilDead(view, change.Id) > TimeSpan.Zero
+            ? $"{change.Id} does not answer, and has not been silent long enough to count as dead, so ask again"
+            : $"{change.Id} does not answer, but its address accepts connections: resume or restart it. {advice}";
+    }
 }
+
+/// <summary>What the replicas say to a change of the members.</summary>
+/// <param name="Refusal">Why the change can't be made now; null when it can.</param>
+/// <param name="Warning">What it may cost; null for nothing.</param>
+internal readonly record struct ReplicaVerdict(MembershipAnswer.Refused? Refusal, string? Warning);

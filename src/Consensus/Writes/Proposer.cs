@@ -86,7 +86,7 @@ internal sealed partial class Proposer(
 
         // What every node can apply needs no look at the members.
         var format = EntryCodec.FormatOf(transaction.Span);
-        if (format > options.FirstStateVersion || versions.MayBeNew)
+        if (format > options.FirstStateVersion || versions.ChecksEveryWrite)
         {
             var allowing = versions.AllowAsync(format, cancellation);
             held &= allowing.IsCompleted; // Otherwise whoever holds it may have gone on meanwhile.

@@ -22,11 +22,16 @@ internal sealed class StateVersionGate(
     private volatile bool _mayBeNew =
         options.BeginsWithNewest && options.StateVersion > options.FirstStateVersion && log.LastIndex == 0;
 
+    private volatile bool _hasAllowedWrite;
+
     /// <summary>Up to which version entries may be proposed.</summary>
     public int Current => options.StateVersionOf(configurations.Newest(log).Configuration);
 
     /// <summary>Whether this node, once it leads, must call <see cref="BeginAsync"/> before its first write.</summary>
     public bool MayBeNew => _mayBeNew;
+
+    /// <summary>Whether a write of any format must pass <see cref="AllowAsync"/>.</summary>
+    public bool ChecksEveryWrite => _mayBeNew || !_hasAllowedWrite;
 
     /// <summary>Whether the cluster is new, and waits for a member to state its version.</summary>
     public bool IsUndecided => options.BeginsWithNewest
@@ -65,7 +70,12 @@ internal sealed class StateVersionGate(
                 return true;
             }
 
-            var answer = await RaiseAsync(ClusterConfiguration.Undecided, cancellation).ConfigureAwait(false);
+            var raise = new MemberChange.Raise(ClusterConfiguration.Undecided)
+            {
+                MaximumIfNew = options.BegunWith,
+                PrecedesWrites = await IsUnwrittenAsync(cancellation).ConfigureAwait(false),
+            };
+            var answer = await Change(raise, cancellation).ConfigureAwait(false);
             _mayBeNew &= answer is not MembershipAnswer.Done;
             return answer is MembershipAnswer.Done or MembershipAnswer.Refused;
         }
@@ -82,13 +92,13 @@ internal sealed class StateVersionGate(
     /// </remarks>
     public async ValueTask<Proposal?> AllowAsync(int version, CancellationToken cancellation)
     {
-        if (_mayBeNew && !await BeginAsync(cancellation).ConfigureAwait(false))
-        {
-            return new Proposal.NotLeader();
-        }
-
         try
         {
+            if (ChecksEveryWrite && !await AllowFirstWriteAsync(cancellation).ConfigureAwait(false))
+            {
+                return new Proposal.NotLeader();
+            }
+
             while (true)
             {
                 var newest = configurations.Newest(log);
@@ -127,4 +137,40 @@ internal sealed class StateVersionGate(
 
     private ValueTask<MembershipAnswer> RaiseAsync(int version, CancellationToken cancellation) =>
         Change(new MemberChange.Raise(version) { MaximumIfNew = options.BegunWith }, cancellation);
+
+    /// <summary>Gives a new cluster its last chance to draw an origin that precedes all writes.</summary>
+    private async ValueTask<bool> AllowFirstWriteAsync(CancellationToken cancellation)
+    {
+        if (!_mayBeNew && !IsUndecided)
+        {
+            _hasAllowedWrite = true;
+            return true;
+        }
+
+        if (!_mayBeNew && !leads())
+        {
+            return true;
+        }
+
+        if (!await BeginAsync(cancellation).ConfigureAwait(false))
+        {
+            return false;
+        }
+
+        // No write may overtake an origin that was drawn in the belief that there is none.
+        using var turn = await _raising.TakeAsync(cancellation).ConfigureAwait(false);
+        _hasAllowedWrite = true;
+        return true;
+    }
+
+    private async ValueTask<bool> IsUnwrittenAsync(CancellationToken cancellation)
+    {
+        if (_hasAllowedWrite || !leads())
+        {
+            return false;
+        }
+
+        await progress.Applied.WaitAsync(progress.Committed, cancellation).ConfigureAwait(false);
+        return revision() == 0;
+    }
 }

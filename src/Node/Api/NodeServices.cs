@@ -30,6 +30,9 @@ internal class NodeServices
 
     public required History History { get; init; }
 
+    /// <summary>What session tokens and page tokens name.</summary>
+    public required SessionHistory SessionHistory { get; init; }
+
     public required IConsensus Consensus { get; init; }
 
     public required IStateMachine Store { get; init; }

@@ -10,10 +10,10 @@ namespace RaftCluster.Node.Consistency;
 /// format:u8 (1), cluster id:u64, epoch:u32, revision:i64, check:48 bits
 /// </code>
 /// all big-endian; the check is the upper part of XxHash3 over what stands before it. It notices damage, not malice.
-/// The .NET client alone looks inside: it tells two histories apart by the first 12 characters.
+/// The .NET client alone looks inside: it tells two histories apart by the first 12 or 17 characters.
 /// </summary>
 /// <param name="ClusterId">The cluster whose history is meant.</param>
-/// <param name="Epoch">Which history of that cluster: a restored backup starts another.</param>
+/// <param name="Epoch">Which history of that cluster: a restored backup starts another. See <see cref="SessionHistory"/>.</param>
 /// <param name="Revision">The last revision that was seen; 0 for none.</param>
 public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revision)
 {

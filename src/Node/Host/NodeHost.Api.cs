@@ -96,17 +96,20 @@ internal sealed partial class NodeHost
             Pusher = new WebhookPusher(options, budgets, time),
         };
         var reads = new LongReads { Waiting = budgets.WaitingRows };
+        var log = logging.CreateLogger("RaftCluster.Node.Http");
+        var sessions = new SessionHistory(history, consensus, time, log);
         var api = new Http.HttpServices
         {
             Options = options,
             History = history,
+            SessionHistory = sessions,
             Consensus = consensus,
             Store = store,
             Budgets = budgets,
             Freshness = freshness,
             LongReads = reads,
             Gate = gate,
-            Headers = new AnswerHeaders(options.Node, consensus, freshness, history),
+            Headers = new AnswerHeaders(options.Node, consensus, freshness, sessions),
             Forwarder = forwarder,
             Etcd = new EtcdProtocol(),
             Health = health,
@@ -128,7 +131,7 @@ internal sealed partial class NodeHost
             Origins = AllowedOrigins.Of(options),
             Diagnosis = diagnosis ?? new NodeDiagnosis(time),
             Time = time,
-            Log = logging.CreateLogger("RaftCluster.Node.Http"),
+            Log = log,
         };
         api.Rooms = new Rooms(feeds, new RoomHost(api), budgets);
         Measure(api, connections);

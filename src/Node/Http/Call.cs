@@ -135,7 +135,7 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
     {
         RequestOptions? options = null;
         var problem = QueryParameters.Read(target.Query, out _query)
-            ?? RequestOptions.Read(Request.Headers, _query, api.History, api.Options.Wait, out options);
+            ?? RequestOptions.Read(Request.Headers, _query, api.SessionHistory, api.Options.Wait, out options);
         if (problem is not null || options is null)
         {
             return problem;
@@ -165,19 +165,19 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
     public void SetHeaders(int status, long revision)
     {
         Response.StatusCode = status;
-        api.Headers.Set(Response.Headers, revision, _options?.SeenRevision ?? SentRevision(), IsFresh);
+        api.Headers.Set(Response.Headers, revision, _options?.Session ?? SentToken(), IsFresh);
         if (IsReplayed)
         {
             Response.Headers[HeaderNames.Replayed] = "true";
         }
     }
 
-    /// <summary>The revision of a sound token on a request that was refused before its options were read.</summary>
-    private long SentRevision() =>
+    /// <summary>A sound token on a request that was refused before its options were read.</summary>
+    private SessionToken SentToken() =>
         SessionToken.TryParse(Request.Headers[HeaderNames.Session].ToString(), out var token)
-            && token == api.History.At(token.Revision)
-                ? token.Revision
-                : 0;
+            && api.SessionHistory.Check(token) is null
+                ? token
+                : default;
 
     /// <summary>Answers with a refusal (RFC 9457).</summary>
     public override ValueTask RefuseAsync(Problem problem)

@@ -161,6 +161,9 @@ internal sealed class LeaderlessNode : ICopyDuties, IAsyncDisposable
     public bool IsLeaving(string node) => _leaving.IsLeaving(node);
 
     /// <inheritdoc/>
+    public bool HasTables => Tables.Leaderless.Count > 0;
+
+    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         _store.DefinitionsChanged = null;

@@ -18,7 +18,8 @@ internal sealed record MembersBody(
     [Described("Up to which version entries may be proposed: part of the same entry, and never lowered.")]
     int StateVersion = 0,
     [Described("Differs after a restore, a recovery, and a new start with the same members.", HexDigits = 16)]
-    string? HistoryId = null)
+    string? HistoryId = null,
+    [Described("After a removal without a hand-over: which writes may be lost.")] string? Warning = null)
 {
     /// <summary>The configuration it shows.</summary>
     /// <exception cref="InvalidDataException">It shows none.</exception>

@@ -50,7 +50,7 @@ public sealed class RightsMatrixTests
         (Writers, Readers, Writers, true, "app/leased"),
         ("admin write", AllRows, "admin write", true, "leased"),
         (Writers, Readers, "admin write", false, null),
-        (Writers, Readers, "admin write role-write", false, "app/leased"),
+        (Writers, Readers, "admin write", false, "app/leased"),
         ("admin write", AllRows, "admin write", false, "leased"),
     ];
 
@@ -98,6 +98,18 @@ public sealed class RightsMatrixTests
                 wrong.Add($"{request}: {answer.Status} {answer.Text}");
             }
         }
+    }
+
+    [Fact]
+    public async Task User_with_roles_ends_a_shared_lease_of_etcd_once_it_has_keys()
+    {
+        await using var node = await StartAsync();
+        var token = await MakeAsync(node, "role-write");
+        await node.DoAsync("POST /v3/lease/grant {'TTL':3600,'ID':77}");
+
+        Assert.Equal(403, (await node.SendAsync("POST /v3/lease/revoke {'ID':77}", token)).Status);
+        await node.DoAsync("PUT /v1/kv/app/a?lease=77 x", token);
+        await node.DoAsync("POST /v3/lease/revoke {'ID':77}", token);
     }
 
     [Fact]

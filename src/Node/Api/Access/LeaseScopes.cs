@@ -50,7 +50,8 @@ internal sealed class LeaseScopes
             return true;
         }
 
-        var maker = LeaseRecord.Read(row.Value.Span).On;
+        var record = LeaseRecord.Read(row.Value.Span);
+        var maker = record.On;
         var isOwn = maker is [var only] && only == MakerPrefix + caller.Name;
         if (!maker.IsEmpty && !IsUser(maker))
         {
@@ -61,7 +62,7 @@ internal sealed class LeaseScopes
             }
         }
 
-        if (use == LeaseUse.End && !isOwn && !MayEndAsInEtcd(node, caller, rows, lease))
+        if (use == LeaseUse.End && !isOwn && !MayEndAsInEtcd(node, caller, rows, lease, record))
         {
             return false;
         }
@@ -75,9 +76,20 @@ internal sealed class LeaseScopes
     private static bool IsUser(ImmutableArray<string> maker) =>
         maker is [var only] && only.StartsWith(MakerPrefix, StringComparison.Ordinal);
 
-    /// <summary>A user with roles may end another's lease, but no empty one: nothing shows that it may have that.</summary>
-    private static bool MayEndAsInEtcd(NodeServices node, Caller caller, IRowReader rows, long lease) =>
-        caller.Own is not null && (!RecordsUsers(node) || rows.RowsOfLease(lease).Any());
+    /// <summary>
+    /// A user with roles may end another's lease if that has keys. It can put one there itself, so this holds only for
+    /// the leases of etcd's API, whose random ids it must be told, and for those that end with their last row anyway.
+    /// </summary>
+    private static bool MayEndAsInEtcd(NodeServices node, Caller caller, IRowReader rows, long id, LeaseRecord lease)
+    {
+        if (caller.Own is null)
+        {
+            return false;
+        }
+
+        var isOfEtcd = lease.IsLarge;
+        return !RecordsUsers(node) || ((isOfEtcd || lease.Implicit) && rows.RowsOfLease(id).Any());
+    }
 
     private bool CoversRows(TimeProvider time, Caller caller, IRowReader rows, long lease, LeaseUse use)
     {

@@ -19,7 +19,8 @@ internal static class ClusterRequests
         async (request, cancellation) => (change is null ? null : await request.Node.Consensus.ChangeMembersAsync(change, cancellation)) switch
         {
             null => new Result.MembersListed(Members(request.Node), IsAdded: false),
-            MembershipAnswer.Done done => new Result.MembersListed(Members(request.Node), done.Changed && change is MemberChange.Add),
+            MembershipAnswer.Done done => new Result.MembersListed(
+                Members(request.Node) with { Warning = done.Warning }, done.Changed && change is MemberChange.Add),
             MembershipAnswer.NotLeader => null,
             // An operator must restart the older members first, so a client's retry would only delay the message.
             MembershipAnswer.Refused { Reason: MembershipRefusal.MembersTooOld } old when change is MemberChange.Raise

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Changes;
+using RaftCluster.Node.Consistency;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
@@ -35,11 +36,46 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
             return new Problem(ProblemCode.NotCaughtUp, "this node is being rebuilt from the others: its history is not whole yet") { Retryable = true };
         }
 
+        if (request.Options.SeenRevision > 0 && node.Consensus.SessionOrigin is null)
+        {
+            const string Why = "this node has no write yet, so it can't tell whether the session is of this cluster";
+            return new Problem(ProblemCode.NotCaughtUp, Why) { Retryable = true };
+        }
+
         using var view = node.Store.Read();
         revision = view.Position.Revision;
         return From is > 0 and var from && from < view.OldestRevision
             ? Compacted(from, view.OldestRevision, FromField) with { Revision = revision }
             : null;
+    }
+
+    /// <summary>
+    /// Refuses a reader that says it has seen a revision which the cluster has not reached. It would skip all changes up
+    /// to that one in silence. Without a leader nothing can be proved, and the reader is let in.
+    /// </summary>
+    public async ValueTask<Problem?> CheckSeenAsync(RequestContext request, long seen)
+    {
+        var node = request.Node;
+        using var deadline = request.StartDeadline();
+        try
+        {
+            _ = await node.Consensus.WaitForLeaderAsync(deadline.Token);
+        }
+        catch (OperationCanceledException)
+        {
+            return null;
+        }
+
+        if (await node.Gate.ConfirmAsync(deadline.Token) != Passage.Open || node.Store.Applied.Revision >= seen)
+        {
+            return null;
+        }
+
+        node.SessionHistory.WarnOfEarlierClient();
+        return Problem.Malformed(
+            FromField,
+            $"{FromField} is of another history: this cluster has not reached revision {seen}; "
+            + "begin anew, with from=0 for all rows");
     }
 
     /// <summary>Opens the feed, for a reader that has a place.</summary>

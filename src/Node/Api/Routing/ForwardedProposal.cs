@@ -23,6 +23,12 @@ internal abstract class ForwardedProposal
     /// <returns>What became of it; null when it is not to be had: then nothing was done, and the request itself may be sent.</returns>
     public async ValueTask<Forwarded?> TryAsync(RequestContext request, Member leader, Deadline deadline)
     {
+        // An empty node can neither check the request's session token, nor make one for the leader's revision.
+        if (request.Node.Consensus.SessionOrigin is null)
+        {
+            return null;
+        }
+
         // A trace follows the request through the leader, and other durabilities are the leader's to wait for.
         if ((NodeTrace.IsOn && IsTraced) || request.Options.Durability != Durability.Quorum
             || Transactions(request) is not { } transactions)

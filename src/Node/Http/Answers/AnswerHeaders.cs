@@ -9,24 +9,24 @@ namespace RaftCluster.Node.Http;
 /// The headers that every answer carries. Their texts are kept as long as what they say stays the same: most answers
 /// of a busy node differ in nothing but the revision, and many reads not even in that.
 /// </summary>
-internal sealed class AnswerHeaders(string node, IClusterStatus consensus, Freshness freshness, History history)
+internal sealed class AnswerHeaders(string node, IClusterStatus consensus, Freshness freshness, SessionHistory history)
 {
     private LeadershipText? _leadership;
-    private RevisionText _revision = RevisionText.Of(0, history);
+    private RevisionText _revision = RevisionText.Of(0, history.Current);
 
     /// <summary>Sets them.</summary>
     /// <param name="headers">The answer's headers.</param>
     /// <param name="revision">The revision that the answer shows or made.</param>
     /// <param name="seen">
-    /// The revision of the token that came with the request. An answer from further back (a local read, an error)
+    /// The token that came with the request, if any. An answer from further back (a local read, an error)
     /// must not take a session back, so the token that goes out is never older than the one that came in.
     /// </param>
     /// <param name="linearizable">Whether the answer is as fresh as can be.</param>
-    public void Set(IHeaderDictionary headers, long revision, long seen, bool linearizable)
+    public void Set(IHeaderDictionary headers, long revision, SessionToken seen, bool linearizable)
     {
         var text = Of(revision);
         headers[HeaderNames.Revision] = text.Revision;
-        headers[HeaderNames.Session] = seen > revision ? history.At(seen).ToString() : text.Session;
+        headers[HeaderNames.Session] = seen.Revision > revision ? seen.ToString() : text.Session;
         SetLeadership(headers);
         if (linearizable)
         {
@@ -77,9 +77,11 @@ internal sealed class AnswerHeaders(string node, IClusterStatus consensus, Fresh
     private RevisionText Of(long revision)
     {
         var text = _revision;
-        if (text.Number != revision)
+
+        // Only before the first write can the history that tokens name still change.
+        if (text.Number != revision || revision == 0)
         {
-            text = RevisionText.Of(revision, history);
+            text = RevisionText.Of(revision, history.Current);
             _revision = text;
         }
 

@@ -14,7 +14,21 @@ internal static class ReadChanges
         problem ??= call.Options.Condition is { } header
             ? Problem.Malformed(header, $"{header} is about one row; a feed has no entity tag")
             : null;
-        return problem is not null || query is null ? call.RefuseAsync(problem!) : AnswerAsync(call, query);
+        if (problem is not null || query is null)
+        {
+            return call.RefuseAsync(problem!);
+        }
+
+        return query is { FromField: HeaderNames.LastEventId, From: { } next } && next - 1 > call.Api.Store.Applied.Revision
+            ? AnswerAheadAsync(call, query, next - 1)
+            : AnswerAsync(call, query);
+    }
+
+    /// <summary>The reader has seen more than this node has: the node lags, or the cursor is another cluster's.</summary>
+    private static async ValueTask AnswerAheadAsync(Call call, FeedQuery query, long seen)
+    {
+        var problem = query.Check(call, out _) ?? await query.CheckSeenAsync(call, seen);
+        await (problem is null ? AnswerAsync(call, query) : call.RefuseAsync(problem));
     }
 
     private static ValueTask AnswerAsync(Call call, FeedQuery query)

@@ -17,10 +17,13 @@ internal sealed class RequestOptions : CallerOptions
     /// <summary>The longest that a request may wait for anything.</summary>
     public static readonly TimeSpan LongestWait = TimeSpan.FromHours(1);
 
-    private readonly History _history;
+    private readonly SessionHistory _history;
     private uint _stated;
 
-    private RequestOptions(History history, TimeSpan wait) => (_history, Wait) = (history, wait);
+    private RequestOptions(SessionHistory history, TimeSpan wait) => (_history, Wait) = (history, wait);
+
+    /// <summary>The session token that came with the request; one of revision 0 for none.</summary>
+    public SessionToken Session { get; private set; }
 
     /// <summary>What the parameter <c>wait</c> said, on whatever node the request came to; null when it was not stated.</summary>
     public TimeSpan? WaitParameter { get; private set; }
@@ -37,7 +40,8 @@ internal sealed class RequestOptions : CallerOptions
     /// <param name="options">What was read.</param>
     /// <returns>What is wrong with them; null when nothing is.</returns>
     public static Problem? Read(
-        IHeaderDictionary headers, QueryParameters query, History history, TimeSpan wait, out RequestOptions options)
+        IHeaderDictionary headers, QueryParameters query, SessionHistory history, TimeSpan wait,
+        out RequestOptions options)
     {
         options = new RequestOptions(history, wait);
         foreach (var (name, values) in headers)
@@ -201,11 +205,12 @@ internal sealed class RequestOptions : CallerOptions
             return Problem.Malformed(name, $"{name} holds no session token: send back what an answer's Raft-Session held");
         }
 
-        if (token.History != _history)
+        if (_history.Check(token) is { } foreign)
         {
-            return Problem.Malformed(name, $"{name} is of {token.History}, and this is {_history}: a restored backup and a recovery begin another history; start a new session");
+            return Problem.Malformed(name, $"{name} {foreign}; start a new session");
         }
 
+        Session = token;
         SeenRevision = token.Revision;
         return null;
     }

@@ -14,7 +14,7 @@ internal sealed class ReadRange(RangeQuery asked) : RowsRead
     {
         var problem = TablePath.Read(call, out var table);
         RangeQuery query = new();
-        problem ??= RangeParameters.Read(in call.Query, table, call.Api.History, out query);
+        problem ??= RangeParameters.Read(in call.Query, table, call.Api.SessionHistory.Current, out query);
         problem ??= call.Options.Condition is { } header
             ? Problem.Malformed(header, $"{header} is about one row; a range has no entity tag")
             : null;

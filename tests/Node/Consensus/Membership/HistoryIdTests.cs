@@ -1,5 +1,7 @@
+using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Configurations;
+using RaftCluster.Node.Consistency;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Tests.Node.Consensus.Membership;
@@ -41,6 +43,35 @@ public sealed class HistoryIdTests
         await cluster.StartAsync("n1");
 
         Assert.NotEqual(first, await FinalIdAsync(cluster));
+    }
+
+    [Fact]
+    public async Task Cluster_that_begins_anew_rejects_the_old_session_tokens()
+    {
+        await using var cluster = await TestCluster.StartAsync(1, Beginning);
+        var history = new History(ClusterId, 1);
+        var old = (await WriteAsync()).Current.At(1);
+        await cluster.StopAsync("n1");
+        Directory.Delete(cluster.FolderOf("n1"), recursive: true);
+        await cluster.StartAsync("n1");
+
+        var sessions = await WriteAsync();
+
+        Assert.Contains("earlier cluster", sessions.Check(old), StringComparison.Ordinal);
+        Assert.Contains("earlier cluster", sessions.Check(history.At(1)), StringComparison.Ordinal);
+        Assert.Null(sessions.Check(history.At(0)));
+        Assert.Null(sessions.Check(sessions.Current.At(1)));
+
+        async Task<SessionHistory> WriteAsync()
+        {
+            while (await cluster["n1"].ProposeAsync(TestCluster.Put("a", "1"), Durability.Quorum, Token)
+                is not Proposal.Done)
+            {
+                _ = await cluster.LeaderAsync(Token);
+            }
+
+            return new SessionHistory(history, cluster["n1"], TimeProvider.System, NullLogger.Instance);
+        }
     }
 
     [Fact]

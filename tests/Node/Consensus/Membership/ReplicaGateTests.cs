@@ -16,7 +16,14 @@ public sealed class ReplicaGateTests
     private readonly HeldRows _rows = new();
     private readonly ReplicaGate _gate;
 
-    public ReplicaGateTests() => _gate = new ReplicaGate(_rules, TimeProvider.System) { Duties = _rows };
+    private bool _listens;
+    private string? _warning;
+
+    public ReplicaGateTests() => _gate = new ReplicaGate(_rules, TimeProvider.System)
+    {
+        Duties = _rows,
+        Listens = _ => Task.FromResult(_listens),
+    };
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
@@ -35,6 +42,18 @@ public sealed class ReplicaGateTests
     {
         Assert.NotNull(await AskAsync(_removal, TimeSpan.FromSeconds(3), _hour));
         Assert.Null(await AskAsync(_removal, TimeSpan.FromSeconds(5), _hour));
+    }
+
+    [Fact]
+    public async Task Paused_member_is_given_up_only_on_request_and_with_a_warning()
+    {
+        _listens = true;
+
+        var refused = await AskAsync(_removal, lastContact: _hour, ledFor: _hour);
+
+        Assert.Contains("raftctl member remove n2 --dead", refused!.Detail, StringComparison.Ordinal);
+        Assert.Null(await AskAsync(_removal with { IsDead = true }, lastContact: _hour, ledFor: _hour));
+        Assert.Contains("without a hand-over", _warning, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -82,13 +101,17 @@ public sealed class ReplicaGateTests
     private async Task<MembershipAnswer.Refused?> AskAsync(MemberChange change, TimeSpan? lastContact, TimeSpan ledFor)
     {
         var view = new MembershipView(_members, true, "n1", _ => new MemberHealth(lastContact, 0)) { LedFor = ledFor };
-        return await _gate.AwaitAsync(change, _members.Without("n2"), () => view, new CancellationToken(canceled: true));
+        var verdict = await _gate.AwaitAsync(change, _members.Without("n2"), () => view, new CancellationToken(true));
+        _warning = verdict.Warning;
+        return verdict.Refusal;
     }
 
     /// <summary>Replicas of which a living member has yet to hand some over.</summary>
     private sealed class HeldRows : ICopyDuties
     {
         public bool HasBegunToLeave { get; set; }
+
+        public bool HasTables => true;
 
         public Task<RemovalWait?> Verdict { get; init; } = Task.FromResult<RemovalWait?>(new("it has rows", false));
 
