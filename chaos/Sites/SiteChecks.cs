@@ -10,7 +10,7 @@ internal static class SiteChecks
     {
         var writes = history.Writes.Where(static write => write.Fate != Fate.Refused).ToLookup(
             static write => write.Table);
-        List<SiteWrite> contested = [.. SiteLoad.Contested.SelectMany(table => writes[table])];
+        List<SiteWrite> contested = [.. SiteLoad.Traced.SelectMany(table => writes[table])];
         // A site that catches up by comparing may list a version as lost that a writer elsewhere has read and replaced.
         var replaced = contested.SelectMany(
             static write => write.Read.Select(id => (write.Table, write.Key, id))).ToHashSet();
@@ -28,9 +28,25 @@ internal static class SiteChecks
                 picture => OfVersions(contested, picture).Concat(OfTransactions([.. writes[SiteLoad.Left]], picture))),
             .. pictures.SelectMany(
                 picture => OfLives(writes[SiteLoad.Lives].ToLookup(static write => write.Key), picture)),
+            .. pictures.SelectMany(picture => OfGone(history, picture)),
             .. OfHomes(history, pictures[0]),
         ];
     }
+
+    /// <summary>Notes the writes that no site shows at rest, whatever their deleters were told.</summary>
+    public static void NoteGone(SiteHistory history, IReadOnlyList<SitePicture> pictures) => history.Gone.UnionWith(
+        history.Writes.Where(static write => write.Id != 0 && SiteLoad.Traced.Contains(write.Table))
+            .Select(static write => write.Id)
+            .Except(pictures.SelectMany(Standing).Select(static value => value.Id)));
+
+    private static IEnumerable<Shown> Standing(SitePicture picture) =>
+        picture.Values.Where(static value => value.State != "lost" && SiteLoad.Traced.Contains(value.Table));
+
+    private static IEnumerable<Violation> OfGone(SiteHistory history, SitePicture picture) => Standing(picture)
+        .Where(value => history.Gone.Contains(value.Id))
+        .Select(value => new Violation(
+            Promise.NothingComesBack, $"{value.Table}/{value.Key} at {picture.Site}",
+            $"no {value.Id}, which was gone at all sites after an earlier act", "it"));
 
     private static IEnumerable<Violation> Differences(SitePicture one, SitePicture other) =>
         one.Values.Select(static value => value.ToString()).Except(other.Values.Select(static value => value.ToString()))
@@ -39,7 +55,8 @@ internal static class SiteChecks
     /// <summary>Each write is there, among the conflicts, or was replaced by a writer that had read it. A replaced one does not come back.</summary>
     private static IEnumerable<Violation> OfVersions(List<SiteWrite> writes, SitePicture picture)
     {
-        var shown = picture.Values.Where(static value => value.Id != 0 && SiteLoad.Contested.Contains(value.Table)).ToLookup(static value => value.Id);
+        var shown = picture.Values.Where(static value => value.Id != 0 && SiteLoad.Traced.Contains(value.Table))
+            .ToLookup(static value => value.Id);
         var replacers = writes.SelectMany(static write => write.Read, static (write, id) => (write, id)).ToLookup(static one => one.id, static one => one.write);
         foreach (var write in writes.Where(static write => write.Id != 0))
         {

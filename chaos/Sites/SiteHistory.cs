@@ -36,6 +36,9 @@ internal sealed class SiteHistory
     /// <summary>The steps on rows that have a home.</summary>
     public ConcurrentQueue<(string Key, RegisterStep Step)> Steps { get; } = new();
 
+    /// <summary>The values that were no row and no open version at any site, when all were last at rest.</summary>
+    public HashSet<int> Gone { get; } = [];
+
     /// <summary>The writes. Those that may have gone down with their site count as unknown.</summary>
     public IEnumerable<SiteWrite> Writes => _writes.Select(write =>
         write.Fate == Fate.Done && _losses.Exists(loss => loss.Site == write.Site && write.Begin >= loss.From && write.Begin <= loss.To) ? write with { Fate = Fate.Unknown } : write);

@@ -49,11 +49,7 @@ internal sealed class SiteLinks : IDisposable
                 "slow" => DuringAsync(static (_, _) => true, new Weather(Delay: 80, Jitter: 200, Loss: 30, BytesASecond: 200_000), HoldAsync),
                 "isolate" => IsolateAsync(one, HoldAsync),
                 "reset" => Task.FromResult(Reset() > 0),
-                _ => IsolateAsync(one, async () =>
-                {
-                    await HoldAsync();
-                    await Task.WhenAll(_sites.Select(DropHistoryAsync));
-                }),
+                _ => OverrunAsync(one, HoldAsync),
             });
             Effective.AddRange(met ? [fault] : []);
         }
@@ -64,6 +60,13 @@ internal sealed class SiteLinks : IDisposable
     {
         await act();
         _ = Reset();
+    });
+
+    /// <summary>Cuts a site off for a while. All sites drop their history before it returns.</summary>
+    public Task<bool> OverrunAsync(Site site, Func<Task> hold) => IsolateAsync(site, async () =>
+    {
+        await hold();
+        await Task.WhenAll(_sites.Select(DropHistoryAsync));
     });
 
     /// <inheritdoc/>

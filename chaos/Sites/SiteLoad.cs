@@ -29,13 +29,17 @@ internal sealed class SiteLoad(
 
     private const int StepsOfRegister = 24;
 
+    private readonly List<(string Table, string Key)> _toDelete = [];
     private int _steps;
     private int _duels;
 
     /// <summary>The tables whose rows several sites write at once. Each has the name of its strategy.</summary>
     public static IReadOnlyList<string> Contested { get; } = ["newest", "record", "prompt"];
 
-    public static IReadOnlyList<string> Tables { get; } = [.. Contested, Left, Right, Sums, Lives, Home, Marks];
+    /// <summary>The tables in which each write has a value of its own, so that each version can be traced.</summary>
+    public static IReadOnlyList<string> Traced { get; } = [.. Contested, "merge"];
+
+    public static IReadOnlyList<string> Tables { get; } = [.. Traced, Left, Right, Sums, Lives, Home, Marks];
 
     /// <summary>A table's definition.</summary>
     public static string Definition(string table, IReadOnlyList<Site> sites)
@@ -62,6 +66,7 @@ internal sealed class SiteLoad(
         List<Task> clients =
         [
             .. Contested.Append(Contested[0]).Select(table => RepeatAsync(chance => DuelAsync(table, chance), end.Token)),
+            RepeatAsync(PutOrDeleteAsync, end.Token),
             .. sites.Select(site => RepeatAsync(chance => TransactAsync(site, chance), end.Token)),
             .. sites.Select(site => RepeatAsync(chance => LiveAsync(site, chance), end.Token)),
             .. sites.Select(site => RepeatAsync(chance => UseHomeAsync(site, chance), end.Token)),
@@ -116,6 +121,35 @@ internal sealed class SiteLoad(
         history.Add(new SiteWrite(id, site.Name, table, key, versions, written.Fate, begin));
     }
 
+    /// <summary>
+    /// Puts a new row, or deletes one of any age at any site. Nobody writes it again, so old backups and folders have
+    /// rows that must not return.
+    /// </summary>
+    private async Task PutOrDeleteAsync(Random chance)
+    {
+        var site = sites[chance.Next(sites.Count)];
+        if (_toDelete.Count == 0 || chance.Next(5) < 3)
+        {
+            var (table, id, begin) = (Traced[chance.Next(Traced.Count)], history.NewId(), history.Now);
+            var key = $"once-{id}";
+            var put = await site.SendAsync("PUT", $"/v1/tables/{table}/rows/{key}", $$"""{"v":{{id}}}""");
+            history.Add(new SiteWrite(id, site.Name, table, key, [], put.Fate, begin));
+            _toDelete.Add((table, key));
+            return;
+        }
+
+        var row = _toDelete[chance.Next(_toDelete.Count)];
+        var (path, life) = ($"/v1/tables/{row.Table}/rows/{row.Key}", site.Life);
+        if (await site.SendAsync("GET", path) is { Fate: Fate.Done } read && site.Life == life)
+        {
+            _ = _toDelete.Remove(row);
+            var begin = history.Now;
+            var deleted = await site.SendAsync("DELETE", path, null, read.Unchanged);
+            int[] versions = [read.Json.GetProperty("v").GetInt32()];
+            history.Add(new SiteWrite(0, site.Name, row.Table, row.Key, versions, deleted.Fate, begin));
+        }
+    }
+
     /// <summary>Reads the latest transactions of its own site and of any one, and writes a transaction that follows from them.</summary>
     private async Task TransactAsync(Site site, Random chance)
     {
@@ -142,15 +176,25 @@ internal sealed class SiteLoad(
 
     /// <summary>
     /// Makes a merged row with 10, and deletes it or lets it expire. Then each site that has seen its end puts 1, all
-    /// at once. Or some sites patch a row that expires, and nobody makes it anew.
+    /// at once. Or some sites patch a row that expires or is on a client's lease, and nobody makes it anew.
     /// </summary>
     private async Task LiveAsync(Site site, Random chance)
     {
-        var (key, kind) = ($"{history.NewId()}", chance.Next(3));
+        var (key, kind) = ($"{history.NewId()}", chance.Next(4));
         var (path, ttl) = ($"/v1/tables/{Lives}/rows/{key}", kind == 0 ? "" : ""","ttl":"500ms" """);
+        var life = site.Life;
+        if (kind == 3)
+        {
+            if (await site.SendAsync("POST", "/v1/leases", """{"ttl":"1s"}""") is not { Fate: Fate.Done } granted)
+            {
+                return;
+            }
+
+            ttl = $",\"lease\":{granted.Json.GetProperty("id").GetRawText()}";
+        }
+
         var put = $$"""{"op":"put","table":"{{Lives}}","key":"{{key}}","value":{"v":10,"notes":{} }{{ttl}}}""";
         var mark = $$"""{"op":"put","table":"{{Lives}}","key":"{{key}}{{Ended}}","value":{"v":0,"notes":{} } }""";
-        var life = site.Life;
         if ((await site.SendAsync("POST", "/v1/txn", kind == 0
             ? $$"""{"then":[{{put}}]}"""
             : $$"""{"then":[{{put}},{{mark}}]}""")).Fate != Fate.Done)
@@ -166,7 +210,7 @@ internal sealed class SiteLoad(
         }
 
         await Task.Delay(kind == 1 ? 800 : 100);
-        await Task.WhenAll(sites.Select(other => kind == 2 ? PatchAsync(other) : MakeAnewAsync(other)));
+        await Task.WhenAll(sites.Select(other => kind >= 2 ? PatchAsync(other) : MakeAnewAsync(other)));
 
         Task PatchAsync(Site other) => other.SendAsync(
             "POST", "/v1/txn",

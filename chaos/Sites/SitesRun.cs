@@ -50,6 +50,9 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
         List<(string Name, Func<long, Task> Do)> acts =
         [
             ("faults", _ => DisturbAsync(links, faults)),
+            ($"{second.Name} changes its members, and sets one folder back", _ => DisturbMembersAsync(faults)),
+            ($"{second.Name} is away until the history is dropped",
+                _ => links.OverrunAsync(second, () => Task.Delay(_quiet, stop))),
             ($"{second.Name} starts on old copies of its folders", _ => SetBackAsync(links)),
             ($"{second.Name} is restored", _ => ReplaceAsync(links, () => second.RestoreAsync())),
             ($"{second.Name} is restored to a revision", _ => RestoreToRevisionAsync(links)),
@@ -116,7 +119,8 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
     {
         using var end = CancellationTokenSource.CreateLinkedTokenSource(stop);
         end.CancelAfter(options.Time);
-        await Task.WhenAll([.. _sites.Select(site => DisturbAsync(site.Run, faults, new Random(_chance.Next()))), links.DisturbAsync(new Random(_chance.Next()), end.Token), SaveAsync()]);
+        var clusters = _sites.Select(site => DisturbAsync(site.Run, faults));
+        await Task.WhenAll([.. clusters, links.DisturbAsync(new Random(_chance.Next()), end.Token), SaveAsync()]);
         var inside = _sites.SelectMany(static site => site.Run.Journal.Records.OfType<FaultRecord>()).Where(static fault => fault.Effect == Effect.Installed);
         console.WriteLine($"  inside the clusters: {Tally(inside.Select(static fault => fault.Fault))}");
         console.WriteLine($"  between them: {Tally(links.Effective)}");
@@ -130,15 +134,30 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
         static string Tally(IEnumerable<string> names) => string.Join(", ", names.CountBy(static name => name).Select(static one => $"{one.Key} {one.Value}").DefaultIfEmpty("none"));
     }
 
-    private async Task DisturbAsync(ChaosRun cluster, IReadOnlyList<Fault> faults, Random chance)
+    /// <summary>A short run draws only a few of all faults, and must not go without these.</summary>
+    private async Task DisturbMembersAsync(IReadOnlyList<Fault> faults)
+    {
+        var cluster = _sites[1].Run;
+        foreach (var fault in faults.Where(static one => one.Name is "overlapping-changes" or "old-folder"))
+        {
+            await InjectAsync(cluster, [new PlannedFault(TimeSpan.Zero, fault, _act, _chance.Next(), false)], _bound);
+            var last = cluster.Journal.Records.OfType<FaultRecord>().LastOrDefault(one => one.Fault == fault.Name);
+            console.WriteLine($"  {fault.Name}: {last?.Effect}");
+        }
+    }
+
+    private Task DisturbAsync(ChaosRun cluster, IReadOnlyList<Fault> faults) =>
+        InjectAsync(cluster, Schedule.Of(faults, options.Time, new Random(_chance.Next())), options.Time);
+
+    private async Task InjectAsync(ChaosRun cluster, IReadOnlyList<PlannedFault> plan, TimeSpan time)
     {
         // Some faults wait for writes of the ledger, and look for them on the disks.
         using var end = new CancellationTokenSource();
-        using var ledger = new LedgerClient(cluster.Context.World, new Random(chance.Next()), 1);
+        using var ledger = new LedgerClient(cluster.Context.World, new Random(_chance.Next()), 1);
         var writing = ledger.RunAsync(end.Token);
         try
         {
-            await cluster.Injector.RunAsync(Schedule.Of(faults, options.Time, chance), options.Time);
+            await cluster.Injector.RunAsync(plan, time);
         }
         finally
         {
@@ -257,6 +276,7 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
             + $"{transactions} transactions, "
             + $"{anew} merged rows made anew, {_history.Steps.Count} steps at a home");
         broken.AddRange(SiteChecks.Of(_history, pictures));
+        SiteChecks.NoteGone(_history, pictures);
         broken.AddRange(_return is null ? [] : await _return.JudgeAsync());
         _return = null;
         return broken.Count > 0 || (transactions > 0 && conflicts > 0 && !_history.Steps.IsEmpty) ? broken : throw new HarnessException("too little happened to prove anything");

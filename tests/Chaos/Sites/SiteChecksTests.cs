@@ -53,6 +53,23 @@ public sealed class SiteChecksTests
         Assert.Equal([Promise.SitesAreEqual], broken);
     }
 
+    [Theory]
+    [InlineData("record", true)]
+    [InlineData("merge", true)]
+    [InlineData("merge", false)]
+    public void Row_may_not_return_even_if_its_delete_was_uncertain(string table, bool wasGone)
+    {
+        var history = new SiteHistory();
+        history.Add(new SiteWrite(9, "s1", table, "once", [], Fate.Done, 10));
+        history.Add(new SiteWrite(0, "s2", table, "once", [9], Fate.Unknown, 20));
+        var row = new Shown(table, "once", "row", 9);
+        SiteChecks.NoteGone(history, [new SitePicture("s", wasGone ? [] : [row])]);
+
+        var broken = Judge(history, _sound.Append(row));
+
+        Assert.Equal(wasGone ? [Promise.NothingComesBack] : [], broken);
+    }
+
     private static List<Promise> Judge(params IEnumerable<Shown>[] sites) => Judge(new SiteHistory(), sites);
 
     private static List<Promise> Judge(SiteHistory history, params IEnumerable<Shown>[] sites)

@@ -134,7 +134,8 @@ public sealed class ReturningSiteTests
         await LinkAsync(eu, us);
         await us.SeesAsync("stays", """{"n":11}""");
 
-        Assert.StartsWith("the site us was set back", Assert.Single(await us.WarningsAsync()), StringComparison.Ordinal);
+        var warning = Assert.Single(await us.WarningsAsync());
+        Assert.StartsWith("the site us was set back", warning, StringComparison.Ordinal);
         Assert.Equal(0, await RunAsync(us, "site name us"));
         Assert.Empty(await us.WarningsAsync());
     }

@@ -275,6 +275,7 @@ public sealed class SharedKeepAliveTests
 
         await eu.WriteAsync("PUT", Table, """{"sites":["eu","us"]}""");
         eu.Consensus.Clock = new ShiftedTime { Ahead = TimeSpan.FromHours(hoursLater) };
+        us.Consensus.Clock = eu.Consensus.Clock;
         await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
 
         Assert.Equal(isRenewed, LeaseOf(eu).Expiry.Deadline > first);
