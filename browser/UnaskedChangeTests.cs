@@ -59,7 +59,7 @@ public sealed class UnaskedChangeTests
         await stage.Page.Locator("#value").FillAsync("""{"by":"ada"}""");
         await stage.PressAsync("Save");
 
-        await Expect(stage.Page.Locator("dialog")).ToContainTextAsync("on its lease");
+        await Expect(stage.Page.Locator("dialog")).ToContainTextAsync("takes it off the lease");
         Assert.Equal("{}", await stage.ReadAsync("/v1/tables/seats/rows/7"));
         await stage.PressAsync("Save it");
         await stage.SaysAsync("Saved");

@@ -28,6 +28,11 @@ internal sealed class SitesCollector(Func<SiteKeeper?> sites, IStateMachine stor
                 {
                     sheet.Set(Series.SiteWaiting, 1, site.Name, LinkFault.NameOf(fault.Reason));
                 }
+
+                foreach (var kind in SiteWarnings.KindsOfOthers)
+                {
+                    sheet.Set(Series.SiteWarning, 0, site.Name, kind);
+                }
             }
 
             foreach (var warning in keeper.Warnings.Find(rows))

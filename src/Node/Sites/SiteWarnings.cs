@@ -24,6 +24,9 @@ internal sealed partial class SiteWarnings(
 
     private HashSet<(string Kind, string Site)> _logged = [];
 
+    /// <summary>The kinds of risks that another site can have.</summary>
+    public static IReadOnlyList<string> KindsOfOthers { get; } = [OldVersion, HistoryAhead, Gap];
+
     /// <summary>Finds all risks.</summary>
     public List<SiteWarning> Find(IRowReader rows)
     {

@@ -125,7 +125,7 @@ public sealed class StateVersionTests
     }
 
     [Fact]
-    public async Task A_late_member_does_not_close_the_way_back_to_the_release_that_began_the_cluster()
+    public async Task Late_member_does_not_close_the_way_back_to_the_first_release()
     {
         static ConsensusOptions Upgraded(ConsensusOptions options) => Beginning(options) with { BegunWith = 5 };
         await using var cluster = TestCluster.Make(3);
