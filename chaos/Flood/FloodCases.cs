@@ -44,6 +44,7 @@ internal static class FloodCases
     private const string Etcd = "/etcdserverpb.";
 
     private static readonly byte[] _long = new byte[1_000_000];
+    private static readonly byte[] _unfinishedHead = [.. "GET /"u8, .. Enumerable.Repeat((byte)'a', 200_000)];
     private static readonly Lazy<byte[]> _removals = new(static () => Removals(clients: 12_000));
 
     /// <summary>All cases.</summary>
@@ -88,9 +89,15 @@ internal static class FloodCases
 
     private static FloodCase[] OfHttp() =>
     [
-        new("connections", Streams, static (client, at) => client.IdleAsync(at)) { Caller = FloodCaller.Anonymous },
+        new("connections", Streams, static (client, at) => client.IdleAsync(at, []))
+        { Caller = FloodCaller.Anonymous },
         new("unfinished-bodies", 400, static (client, at) =>
             client.SendAsync(at, "PUT", "/v1/kv/a", Unfinished(_long))),
+        new("unfinished-heads", 3000, static (client, at) => client.IdleAsync(at, _unfinishedHead))
+        { Caller = FloodCaller.Anonymous },
+        new("unread-bodies", 800, static (client, at) =>
+            client.SendUnreadAsync(at, "/v1/changes?prefix=nothing/", _long))
+        { NeedsOverload = false },
         new("unread-rows", 600, static (client, at) => client.SendAsync(at, "GET", "/v1/kv/long/0", reads: false)),
         new("large-puts", 192, static (client, at) =>
             client.SendAsync(at, "PUT", "/v1/kv/large", new ByteArrayContent(_long)))

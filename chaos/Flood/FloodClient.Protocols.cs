@@ -36,6 +36,15 @@ internal sealed partial class FloodClient
         }
     }
 
+    /// <summary>Sends a body with a GET, which reads none, on an HTTP/2 connection of its own.</summary>
+    public async Task SendUnreadAsync(Attempt attempt, string target, byte[] body)
+    {
+        using var http = new HttpMessageInvoker(new SocketsHttpHandler { UseProxy = false });
+        using var request = NewRequest(attempt, "GET", target, FloodWire.Unfinished(body));
+        using var response = await http.SendAsync(request, End);
+        await FinishAsync(response, reads: true);
+    }
+
     /// <summary>Makes a gRPC call.</summary>
     public async Task CallAsync(Attempt attempt, string method, HttpContent messages, bool reads = true)
     {
@@ -95,13 +104,14 @@ internal sealed partial class FloodClient
         await closing;
     }
 
-    /// <summary>Opens a connection and sends nothing. The node's only way to reject that is to close it.</summary>
-    public async Task IdleAsync(Attempt attempt)
+    /// <summary>Opens a connection and ends no request. The node's only way to reject that is to close it.</summary>
+    public async Task IdleAsync(Attempt attempt, byte[] start)
     {
         using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
         await socket.ConnectAsync(IPAddress.Loopback, attempt.Node.Port, End);
         try
         {
+            _ = await socket.SendAsync(start, End);
             _ = await socket.ReceiveAsync(new byte[1], End);
         }
         catch (SocketException)

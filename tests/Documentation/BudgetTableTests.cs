@@ -14,6 +14,9 @@ public sealed class BudgetTableTests
     private static readonly Dictionary<string, (string What, string Beyond)> _pools = new()
     {
         ["connections"] = ("connections of clients, 24 KiB each", "idle ones are closed, then new ones"),
+        ["unread-input"] = (
+            "long headers, and bodies that no request has read yet",
+            "an HTTP/2 connection waits for its own requests; one of HTTP/1.1 is closed"),
         ["requests"] = ("short requests that are open together on an HTTP/2 connection, 16 KiB each", "rejected"),
         ["streams"] = ("requests that stay open, 16 KiB each and their headers; 40 KiB in HTTP/1.1", "rejected"),
         ["watches"] = ("etcd's watches, 1,200 bytes each and four times their keys", "the new watch is cancelled"),

@@ -27,6 +27,7 @@ internal sealed class NodeBudgets
         Plan = plan;
         Memory = new MemoryBudget("memory", plan.Requests);
         Connections = Pool("connections", parts: 8, heap / 8);
+        UnreadInput = Pool("unread-input", parts: 2, heap / 16);
         Requests = Pool("requests", parts: 6, heap / 6);
         Streams = Pool("streams", parts: 6, heap / 6);
         Watches = Pool("watches", parts: 2, heap / 8);
@@ -61,6 +62,9 @@ internal sealed class NodeBudgets
 
     /// <summary>What the server holds for each connection of a client.</summary>
     public MemoryBudget Connections { get; }
+
+    /// <summary>What the server has received from clients, and no request has read yet.</summary>
+    public MemoryBudget UnreadInput { get; }
 
     /// <summary>Short requests that are open together on an HTTP/2 connection.</summary>
     public MemoryBudget Requests { get; }

@@ -6,7 +6,6 @@ using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.Options;
 using RaftCluster.Node.Security;
-using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Connections;
 
@@ -17,13 +16,13 @@ internal static class BareServer
     /// A request goes from the socket to the log, and its answer back, on the thread that has it: each change of threads is a wake-up
     /// of another one, and on busy processors a turn to wait for. Nothing that answers waits by blocking its thread.
     /// </summary>
-    public static SocketTransportFactory Sockets(ILoggerFactory logging) =>
+    public static SocketTransportFactory Sockets(ILoggerFactory logging, long readAhead) =>
         new(
             Options.Create(new SocketTransportOptions
             {
                 UnsafePreferInlineScheduling = true,
                 // Each connection reads this far ahead of its request, outside of any budget.
-                MaxReadBufferSize = MemoryPlan.OfProcess.ReadAhead,
+                MaxReadBufferSize = readAhead,
             }),
             logging);
 

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.IO.Pipelines;
+using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using RaftCluster.Node.Budgets;
 
 namespace RaftCluster.Node.Connections;
@@ -54,6 +55,17 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan longestStall)
     /// <summary>What one request counts as at most, so that it fits its owner's share when it is alone.</summary>
     private long LargestRequest => pool.Maximum / 8 * 3;
 
+    /// <summary>
+    /// Tells the connection that a request has consumed so many bytes of its body in all, or has reserved for them.
+    /// </summary>
+    public static void ReportRead(HttpContext http, long bytes)
+    {
+        if (bytes > Block && http.Features.Get<IHttp2StreamIdFeature>() is { } stream)
+        {
+            http.Features.Get<HeldConnection>()?.Unread?.SetRead(stream.StreamId, bytes);
+        }
+    }
+
     /// <summary>Makes an empty reservation that ends with a request.</summary>
     /// <param name="http">The request.</param>
     /// <param name="owner">Whose share it counts against; null for that of the request's connection.</param>
@@ -99,6 +111,7 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan longestStall)
                 var read = await reader.ReadAsync(stop);
                 var length = read.Buffer.Length;
                 var receipt = Receipt.Whole;
+                ReportRead(http, length);
                 if (length > longest)
                 {
                     receipt = Receipt.TooLong;

@@ -39,6 +39,9 @@ internal sealed partial class ConnectionPlaces(string port, int most, TimeProvid
     /// <summary>The budget that each connection reserves its memory from; null for none.</summary>
     public MemoryBudget? Memory { get; init; }
 
+    /// <summary>The budget for the bytes that no request has read; null for none.</summary>
+    public MemoryBudget? UnreadInput { get; init; }
+
     /// <summary>How many are taken.</summary>
     public int Taken => Volatile.Read(ref _taken);
 
@@ -83,7 +86,10 @@ internal sealed partial class ConnectionPlaces(string port, int most, TimeProvid
             await left.Task;
         }
 
-        var held = new HeldConnection(connection, this, time, memory);
+        var held = new HeldConnection(connection, this, time, memory)
+        {
+            Input = UnreadInput?.Open(connection.ConnectionId),
+        };
         connection.Features.Set(held);
         Interlocked.Increment(ref _taken);
         _held[held] = 0;

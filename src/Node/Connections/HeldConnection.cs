@@ -24,8 +24,17 @@ internal sealed class HeldConnection(
     private int _isTrimmed;
     private long _since = time.GetTimestamp();
 
+    /// <summary>How many requests have begun on it. Those of HTTP/2 that begin together may count as one.</summary>
+    public long Requests { get; private set; }
+
     /// <summary>Whether something was asked on it yet.</summary>
-    public bool WasUsed { get; private set; }
+    public bool WasUsed => Requests > 0;
+
+    /// <summary>Its reservation for what it has received and no request has read; null at the port for peers.</summary>
+    public Reservation? Input { get; init; }
+
+    /// <summary>Counts those bytes in HTTP/2; null in HTTP/1.1.</summary>
+    public UnreadBytes? Unread { get; private set; }
 
     /// <summary>Whether something is under way on it.</summary>
     public bool IsBusy => Volatile.Read(ref _underWay) > 0;
@@ -86,11 +95,19 @@ internal sealed class HeldConnection(
         set => connection.RemoteEndPoint = value;
     }
 
+    /// <summary>Begins to count its unread bytes by request. If it waits for memory, it tries each second.</summary>
+    public UnreadBytes CountUnread()
+    {
+        var unread = new UnreadBytes(Input!);
+        Features.Get<IConnectionHeartbeatFeature>()?.OnHeartbeat(_ => unread.Wake(), this);
+        return Unread = unread;
+    }
+
     /// <summary>Something begins on it: it is not closed to make room before that has ended.</summary>
     public void Begin()
     {
         Interlocked.Increment(ref _underWay);
-        WasUsed = true;
+        Requests++;
     }
 
     /// <summary>What began has ended.</summary>
@@ -151,6 +168,7 @@ internal sealed class HeldConnection(
         {
             _slots.Trim(requests: 0);
             memory?.Dispose();
+            Input?.Dispose();
             places.Leave(this);
             await base.DisposeAsync();
         }

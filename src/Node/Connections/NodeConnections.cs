@@ -16,7 +16,11 @@ internal sealed class NodeConnections
         var log = logging.CreateLogger("RaftCluster.Node.Connections");
         Limits = limits;
         Budgets = new NodeBudgets(plan ?? MemoryPlan.OfProcess, limits.Files, limits.Http);
-        Http = new ConnectionPlaces("http", limits.Http, time, log) { Memory = Budgets.Connections };
+        Http = new ConnectionPlaces("http", limits.Http, time, log)
+        {
+            Memory = Budgets.Connections,
+            UnreadInput = Budgets.UnreadInput,
+        };
         Peers = new ConnectionPlaces("peer", limits.Peers, time, log);
     }
 

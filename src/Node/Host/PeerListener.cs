@@ -7,6 +7,7 @@ using RaftCluster.Node.Connections;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Http.Listening;
 using RaftCluster.Node.Security;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Host;
 
@@ -39,7 +40,7 @@ internal sealed class PeerListener : IAsyncDisposable
             options.ApplicationServices = BareServer.TlsServices(logging);
         }
 
-        var sockets = new BoundedTransport(BareServer.Sockets(logging), places);
+        var sockets = new BoundedTransport(BareServer.Sockets(logging, MemoryPlan.OfProcess.PeerReadAhead), places);
         IConnectionListenerFactory transport = sockets;
         var isBoth = protection?.Clear is not null;
         options.Listen(address, at => Serve(at, isSecure: protection is not null && !isBoth));

@@ -54,6 +54,9 @@ public sealed record MemoryPlan(long Heap)
     /// <summary>The most bytes of marks that a sweep of tombstones holds.</summary>
     public long SweepMarks => Math.Min(Heap / 512, 8 * MiB);
 
-    /// <summary>How far a connection reads ahead of its request.</summary>
-    public long ReadAhead => Math.Clamp(Heap >> 12, 64 << 10, MiB);
+    /// <summary>How far a connection from another node reads ahead.</summary>
+    public long PeerReadAhead => Math.Clamp(Heap >> 12, 64 << 10, MiB);
+
+    /// <summary>How far a client's connection reads ahead. All of them take at most an eighth of the heap.</summary>
+    public long ClientReadAhead => Math.Clamp(Heap >> 18, 16 << 10, MiB);
 }

@@ -13,6 +13,9 @@ internal interface IMessageMemory
 {
     /// <summary>Reserves for a message in place of the one before; false when the budget has nothing for it.</summary>
     bool TryHold(int length);
+
+    /// <summary>So many more bytes have left the stream.</summary>
+    void CountConsumed(long bytes);
 }
 
 /// <summary>
@@ -217,6 +220,7 @@ internal static class GrpcFrames
         finally
         {
             input.AdvanceTo(body.End);
+            memory.CountConsumed(PrefixLength + length);
         }
     }
 

@@ -32,6 +32,7 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, int long
 
     private readonly Stall _stall = new();
     private Reservation? _message;
+    private long _consumed;
 
     /// <summary>Tells whose share of the budget its messages count against.</summary>
     public RequestContext? Call { get; init; }
@@ -85,7 +86,20 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, int long
         }
 
         _message ??= bodies.Open(http, Call?.BudgetOwner);
-        return _message.TryResize(length, Admission.OrAlone);
+        if (!_message.TryResize(length, Admission.OrAlone))
+        {
+            return false;
+        }
+
+        BodyReceiver.ReportRead(http, _consumed + length);
+        return true;
+    }
+
+    /// <inheritdoc/>
+    public void CountConsumed(long bytes)
+    {
+        _consumed += bytes;
+        BodyReceiver.ReportRead(http, _consumed);
     }
 
     /// <inheritdoc/>
@@ -94,6 +108,7 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, int long
         var input = http.Request.BodyReader;
         while (await input.ReadAsync(stop) is var read)
         {
+            CountConsumed(read.Buffer.Length);
             input.AdvanceTo(read.Buffer.End);
             if (read.IsCompleted)
             {

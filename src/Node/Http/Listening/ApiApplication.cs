@@ -1,6 +1,7 @@
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.AspNetCore.Hosting.Server.Abstractions;
 using Microsoft.AspNetCore.Http.Features;
+using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using RaftCluster.Node.Connections;
 
 namespace RaftCluster.Node.Http.Listening;
@@ -39,6 +40,7 @@ internal sealed class ApiApplication(RequestHandler answer) : IHttpApplication<S
 internal sealed class ServedContext(IFeatureCollection features)
 {
     private readonly HeldConnection? _connection = features.Get<HeldConnection>();
+    private readonly IHttp2StreamIdFeature? _stream = features.Get<IHttp2StreamIdFeature>();
 
     /// <summary>The request that is being answered.</summary>
     public DefaultHttpContext Http { get; } = new(features);
@@ -57,6 +59,7 @@ internal sealed class ServedContext(IFeatureCollection features)
     public void End()
     {
         Http.Uninitialize();
+        _connection?.Unread?.Remove(_stream!.StreamId);
         _connection?.End();
     }
 }

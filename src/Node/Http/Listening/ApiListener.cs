@@ -4,6 +4,7 @@ using System.Reflection;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using RaftCluster.Node.Connections;
 using RaftCluster.Node.Security;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Http.Listening;
 
@@ -28,7 +29,7 @@ internal sealed class ApiListener : IDisposable
     public static async Task<ApiListener> StartAsync(
         IPEndPoint address, RequestHandler answer, ILoggerFactory logging, TimeProvider time, ConnectionPlaces places, PortProtection? protection = null)
     {
-        var sockets = new BoundedTransport(BareServer.Sockets(logging), places);
+        var sockets = new BoundedTransport(BareServer.Sockets(logging, MemoryPlan.OfProcess.ClientReadAhead), places);
         var options = Options();
         if (protection is not null)
         {
@@ -58,6 +59,7 @@ internal sealed class ApiListener : IDisposable
             at.Protocols = HttpProtocols.Http1AndHttp2;
             BareServer.Protect(at, protection, isSecure: true);
             at.Use(AuthorityReader.Before).Use(GatheredOutput.Before);
+            at.Use(static next => MeteredInput.Before(next, isHttp2: false));
         }
 
         void Clear(ListenOptions at, HttpProtocols version)
@@ -68,6 +70,8 @@ internal sealed class ApiListener : IDisposable
             {
                 at.Use(AuthorityReader.Before).Use(GatheredOutput.Before);
             }
+
+            at.Use(next => MeteredInput.Before(next, version == HttpProtocols.Http2));
         }
     }
 

@@ -1,0 +1,112 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using System.IO.Pipelines;
+using RaftCluster.Node.Connections;
+
+namespace RaftCluster.Node.Http.Listening;
+
+/// <summary>
+/// The input of an HTTP/2 connection. Without memory for its unread bytes, the connection receives nothing until its
+/// requests have read some. So it holds up only itself, and a request that reads always goes on.
+/// </summary>
+/// <param name="input">What the client sends.</param>
+/// <param name="unread">Counts the bytes by request.</param>
+internal sealed class MeteredFrames(PipeReader input, UnreadBytes unread) : MeteredInput(input)
+{
+    private const int PrefaceLength = 24;
+    private const int HeaderLength = 9;
+    private const byte Data = 0;
+    private const byte Headers = 1;
+    private const byte Continuation = 9;
+    private const byte Padded = 8;
+
+    /// <summary>A compressed byte of a header becomes up to 1.6 characters of UTF-16.</summary>
+    private const int PerHeaderByte = 3;
+
+    /// <summary>The header of the frame that is arriving, and then the first byte of its payload.</summary>
+    private readonly byte[] _start = new byte[HeaderLength + 1];
+
+    /// <summary>How many bytes of that frame have arrived; negative within the connection's preface.</summary>
+    private int _arrived = -PrefaceLength;
+
+    private int _newestStream;
+    private volatile bool _isEnding;
+
+    private int PayloadLength => BinaryPrimitives.ReadInt32BigEndian(_start) >>> 8;
+
+    /// <inheritdoc/>
+    /// <remarks>The server does this only when the connection ends.</remarks>
+    public override void CancelPendingRead()
+    {
+        _isEnding = true;
+        base.CancelPendingRead();
+        unread.Wake();
+    }
+
+    /// <inheritdoc/>
+    protected override ValueTask ReserveAsync() => unread.IsReserved ? default : WaitForMemoryAsync();
+
+    /// <inheritdoc/>
+    protected override void Count(in ReadOnlySequence<byte> consumed, long left)
+    {
+        foreach (var part in consumed)
+        {
+            var rest = part.Span;
+            while (!rest.IsEmpty)
+            {
+                rest = rest[Take(rest)..];
+            }
+        }
+    }
+
+    private async ValueTask WaitForMemoryAsync()
+    {
+        while (unread.Reserve() is { } fewer && !_isEnding)
+        {
+            await fewer;
+        }
+    }
+
+    /// <summary>Takes bytes up to the end of the preface, of a frame's header or of its payload.</summary>
+    /// <returns>How many it took.</returns>
+    private int Take(ReadOnlySpan<byte> bytes)
+    {
+        var end = _arrived switch
+        {
+            < 0 => 0,
+            < HeaderLength => HeaderLength,
+            _ => HeaderLength + PayloadLength,
+        };
+        var taken = Math.Min(bytes.Length, end - _arrived);
+        if (_arrived is >= 0 and <= HeaderLength)
+        {
+            bytes[..Math.Min(taken, _start.Length - _arrived)].CopyTo(_start.AsSpan(_arrived));
+        }
+
+        _arrived += taken;
+        if (_arrived == HeaderLength + PayloadLength)
+        {
+            // Only a complete frame counts: no request could read a part of one, and so free its memory.
+            CountFrame();
+            _arrived = 0;
+        }
+
+        return taken;
+    }
+
+    private void CountFrame()
+    {
+        var (kind, flags) = (_start[3], _start[4]);
+        var stream = BinaryPrimitives.ReadInt32BigEndian(_start.AsSpan(5)) & int.MaxValue;
+        if (kind is Headers or Continuation)
+        {
+            unread.AddHeaders(stream, PerHeaderByte * PayloadLength, isNew: stream > _newestStream);
+            _newestStream = Math.Max(_newestStream, stream);
+        }
+        else if (kind == Data)
+        {
+            var padding = (flags & Padded) != 0 ? 1 + _start[HeaderLength] : 0;
+            unread.AddBody(stream, Math.Max(0, PayloadLength - padding));
+        }
+    }
+}

@@ -1,0 +1,54 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using Microsoft.AspNetCore.Connections;
+using RaftCluster.Node.Connections;
+
+namespace RaftCluster.Node.Http.Listening;
+
+/// <summary>
+/// The input of an HTTP/1.1 connection. A long request line or long headers are reserved until their request ends.
+/// Without memory for them the connection is closed, because there is no request yet to reject.
+/// </summary>
+/// <param name="input">What the client sends.</param>
+/// <param name="connection">The connection.</param>
+internal sealed class MeteredHeads(PipeReader input, HeldConnection connection) : MeteredInput(input)
+{
+    /// <summary>The server's limit. What it consumes beyond that is the rest of a body, which it drops.</summary>
+    private const int LongestHeaders = 32 << 10;
+
+    private long _requests;
+    private long _consumed;
+    private long _longestLine;
+
+    /// <inheritdoc/>
+    protected override ValueTask ReserveAsync()
+    {
+        if (connection.IsBusy)
+        {
+            return default;
+        }
+
+        if (_requests != connection.Requests)
+        {
+            _requests = connection.Requests;
+            _consumed = 0;
+            _longestLine = 0;
+        }
+
+        // The server keeps them as UTF-16.
+        var bytes = 2 * (_longestLine + Math.Min(_consumed, LongestHeaders));
+        if (connection.Input?.TryResize(Math.Max(0, bytes - UnreadBytes.Free)) == false)
+        {
+            connection.Abort(new ConnectionAbortedException("the node has no memory for a long head of a request"));
+        }
+
+        return default;
+    }
+
+    /// <inheritdoc/>
+    protected override void Count(in ReadOnlySequence<byte> consumed, long left)
+    {
+        _consumed += consumed.Length;
+        _longestLine = Math.Max(_longestLine, left);
+    }
+}

@@ -1,0 +1,74 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using System.Runtime.CompilerServices;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
+using RaftCluster.Node.Connections;
+
+namespace RaftCluster.Node.Http.Listening;
+
+/// <summary>
+/// Passes a client's bytes on to the server, and charges the connection for those that the server keeps before a
+/// request has read them. The server itself bounds them only for each connection.
+/// </summary>
+/// <param name="input">What the client sends.</param>
+internal abstract class MeteredInput(PipeReader input) : PipeReader
+{
+    private ReadOnlySequence<byte> _buffer;
+
+    /// <summary>Puts it between a connection and the server.</summary>
+    /// <param name="next">The server.</param>
+    /// <param name="isHttp2">Whether a connection without TLS speaks HTTP/2.</param>
+    public static ConnectionDelegate Before(ConnectionDelegate next, bool isHttp2) => connection =>
+    {
+        var tls = connection.Features.Get<ITlsApplicationProtocolFeature>();
+        var held = connection.Features.Get<HeldConnection>()!;
+        var transport = connection.Transport;
+        MeteredInput metered = tls?.ApplicationProtocol.Span.SequenceEqual("h2"u8) ?? isHttp2
+            ? new MeteredFrames(transport.Input, held.CountUnread())
+            : new MeteredHeads(transport.Input, held);
+        connection.Transport = new DuplexPipe(metered, transport.Output);
+        return next(connection);
+    };
+
+    /// <inheritdoc/>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
+    {
+        await ReserveAsync();
+        var result = await input.ReadAsync(cancellationToken);
+        _buffer = result.Buffer;
+        return result;
+    }
+
+    /// <inheritdoc/>
+    public override bool TryRead(out ReadResult result)
+    {
+        var hasRead = input.TryRead(out result);
+        _buffer = result.Buffer;
+        return hasRead;
+    }
+
+    /// <inheritdoc/>
+    public override void AdvanceTo(SequencePosition consumed) => AdvanceTo(consumed, consumed);
+
+    /// <inheritdoc/>
+    public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
+    {
+        var taken = _buffer.Slice(_buffer.Start, consumed);
+        Count(taken, _buffer.Length - taken.Length);
+        input.AdvanceTo(consumed, examined);
+    }
+
+    /// <inheritdoc/>
+    public override void CancelPendingRead() => input.CancelPendingRead();
+
+    /// <inheritdoc/>
+    public override void Complete(Exception? exception = null) => input.Complete(exception);
+
+    /// <summary>Reserves for what the server has kept so far, before it gets more.</summary>
+    protected abstract ValueTask ReserveAsync();
+
+    /// <summary>The server has consumed some bytes, and left so many for its next read.</summary>
+    protected abstract void Count(in ReadOnlySequence<byte> consumed, long left);
+}
