@@ -5,6 +5,7 @@ using RaftCluster.Chaos.Cluster;
 using RaftCluster.Chaos.Faults;
 using RaftCluster.Chaos.History;
 using RaftCluster.Chaos.Leaderless;
+using RaftCluster.Chaos.Subscriptions;
 using RaftCluster.Chaos.Workloads;
 
 namespace RaftCluster.Chaos.Runs;
@@ -29,6 +30,7 @@ internal sealed class Backups(FaultContext context, Random chance)
     ];
 
     private readonly List<Taken> _taken = [];
+    private readonly RestoredEvents _events = new(context);
     private (Taken Full, Taken Increment)? _increment;
     private int _number;
 
@@ -208,6 +210,9 @@ internal sealed class Backups(FaultContext context, Random chance)
             await RestoredRows.CheckAsync(context, save, target => GetAsync(connection, target));
         }
 
+        await _events.CheckAsync(
+            save with { Revision = save.Revision ?? started.Revision },
+            (method, target, body) => AskAsync(connection, method, target, body));
         await CheckFenceAsync(connection, save);
         node.Kill();
         await node.GoneAsync();
@@ -234,12 +239,15 @@ internal sealed class Backups(FaultContext context, Random chance)
 
     private static Task<HttpAnswer> GetAsync(HttpConnection connection, string target) => AskAsync(connection, "GET", target);
 
-    private static async Task<HttpAnswer> AskAsync(HttpConnection connection, string method, string target)
+    private static async Task<HttpAnswer> AskAsync(
+        HttpConnection connection, string method, string target, string? body = null)
     {
         try
         {
-            var answer = await connection.SendAsync(method, target, body: null, ("Raft-Wait", "20s"));
-            return answer.Status == 200 ? answer : throw new HarnessException($"a restored cluster answers {method} {target} with {answer.Status} {answer.Text}");
+            var answer = await connection.SendAsync(
+                method, target, body, ("Raft-Wait", "20s"), ("Content-Type", "application/json"));
+            return answer.Status is 200 or 201 ? answer : throw new HarnessException(
+                $"a restored cluster answers {method} {target} with {answer.Status} {answer.Text}");
         }
         catch (Exception silent) when (silent is IOException or NotSentException or TimeoutException)
         {

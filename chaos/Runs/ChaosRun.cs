@@ -286,6 +286,7 @@ internal sealed class ChaosRun : IAsyncDisposable
         await load.EndAsync();
         Phase = "waiting for subscriptions";
         await subscribers.CatchUpAsync();
+        await subscribers.LeaveBacklogAsync();
         await new Ending(Context, load, world).RunAsync(doing => Phase = doing);
         Phase = "recovering the tables without a leader";
         await using (var rejoined = new CopyRecovery(Context, new Random(_asked.Seed)))

@@ -14,22 +14,28 @@ internal static class DeliveryCheck
     /// <summary>Judges all subscriptions of a history.</summary>
     public static IEnumerable<Violation> Judge(RunHistory history)
     {
+        var changes = ChangesOf(history);
+        return history.Progress.GroupBy(progress => progress.Subscription).SelectMany(progress => Judge(
+            changes,
+            history.Deliveries.FindAll(delivery => delivery.Subscription == progress.Key),
+            [.. progress],
+            MayLose(history)));
+    }
+
+    /// <summary>The changes that the subscriptions cover, as the feed and the writers know them.</summary>
+    public static HashSet<(string Key, long Revision)> ChangesOf(RunHistory history)
+    {
         var followed = history.Feed.SelectMany(transaction => transaction.Changes
             .Where(change => change.Table == "kv" && change.Key.StartsWith(Prefix, StringComparison.Ordinal))
             .Select(change => (change.Key, transaction.Revision)));
         var acknowledged = history.Of(Workload.List)
             .Where(write => write is { Kind: OperationKind.Append, Outcome: Outcome.Ok, Revision: not null })
             .Select(write => (write.Key, write.Revision!.Value));
-        var changes = followed.Concat(acknowledged).ToHashSet();
-
-        // Only a low disk may drop held history within a run.
-        var mayLose = history.Faults.Exists(fault => fault.Fault == "disk-full");
-        return history.Progress.GroupBy(progress => progress.Subscription).SelectMany(progress => Judge(
-            changes,
-            history.Deliveries.FindAll(delivery => delivery.Subscription == progress.Key),
-            [.. progress],
-            mayLose));
+        return [.. followed, .. acknowledged];
     }
+
+    /// <summary>Only a low disk may drop held history within a run.</summary>
+    public static bool MayLose(RunHistory history) => history.Faults.Exists(fault => fault.Fault == "disk-full");
 
     /// <summary>Judges one subscription.</summary>
     /// <param name="changes">The changes that it covers.</param>

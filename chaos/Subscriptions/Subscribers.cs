@@ -85,6 +85,20 @@ internal sealed class Subscribers(ClientWorld world, Random chance, bool pushes)
         await EndAsync();
     }
 
+    /// <summary>Leaves some events unfinished, once the workers and the receiver have ended.</summary>
+    public async Task LeaveBacklogAsync()
+    {
+        // The retries of a push would write progress while the nodes are compared.
+        if (_names.Contains(Receiver.Subscription) && !await Until.IsAsync(
+            _bound, async () => await _nodes.SendAsync("POST", $"{Receiver.Subscription}/pause") is { Status: < 300 }))
+        {
+            throw new HarnessException($"{Receiver.Subscription} can't be paused: {_nodes.LastFailure}");
+        }
+
+        using var client = new BacklogClient(world, chance);
+        await client.LeaveAsync();
+    }
+
     /// <summary>Lets everybody finish what they are at.</summary>
     public async Task EndAsync()
     {
