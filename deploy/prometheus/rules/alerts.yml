@@ -250,6 +250,14 @@ groups:
         annotations:
           summary: '{{ $labels.job }} lacks what the site {{ $labels.site }} wrote more than a minute ago'
           runbook: docs/runbooks/RaftClusterSiteBehind.md
+      - alert: RaftClusterSiteRowsAtRisk
+        expr: 'max by (job, site, kind) (raftcluster_site_warning) > 0'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'the site {{ $labels.site }} puts shared rows of {{ $labels.job }} at risk: {{ $labels.kind }}'
+          runbook: docs/runbooks/RaftClusterSiteRowsAtRisk.md
       - alert: RaftClusterConflictsOpen
         expr: 'max by (job) (raftcluster_conflicts_open) > 0'
         for: 1h

@@ -875,6 +875,34 @@ tests:
       - eval_time: 30m
         alertname: RaftClusterSiteClocksApart
         exp_alerts: []
+  - name: RaftClusterSiteRowsAtRisk fires
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_site_warning{job="raftcluster",instance="n1:8001",site="us",kind="set-back"}'
+        values: '1x27 stale'
+      - series: 'raftcluster_site_warning{job="raftcluster",instance="n2:8001",site="us",kind="set-back"}'
+        values: '_x28 1x70'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterSiteRowsAtRisk
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: 'raftcluster'
+              site: 'us'
+              kind: 'set-back'
+            exp_annotations:
+              summary: 'the site us puts shared rows of raftcluster at risk: set-back'
+              runbook: docs/runbooks/RaftClusterSiteRowsAtRisk.md
+  - name: RaftClusterSiteRowsAtRisk stays quiet
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_site_warning{job="raftcluster",instance="n1:8001",site="us",kind="old-version"}'
+        values: '1x20 stale'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterSiteRowsAtRisk
+        exp_alerts: []
   - name: RaftClusterSiteBehind fires
     interval: 1m
     input_series:
