@@ -69,10 +69,12 @@ internal sealed partial class NodeHost
             options.Members.Where(member => member.Id != options.Node),
             options.Security,
             () => consensus.Status.Members.Select(member => member.Member));
+        var log = logging.CreateLogger("RaftCluster.Node.Http");
         var ending = new CancellationTokenSource();
         var health = new Health(consensus, store, checkWritable, time)
         {
             Ending = ending.Token,
+            WhyNotForward = forwarder.Watch(consensus, log).WhyNot,
             IncompleteCopies = () => leaderless is { Tables.Leaderless.Count: > 0 } ? leaderless.Incomplete : null,
             IsDiskLow = () => space?.Room.IsLow == true,
         };
@@ -96,7 +98,6 @@ internal sealed partial class NodeHost
             Pusher = new WebhookPusher(options, budgets, time),
         };
         var reads = new LongReads { Waiting = budgets.WaitingRows };
-        var log = logging.CreateLogger("RaftCluster.Node.Http");
         var sessions = new SessionHistory(history, consensus, time, log);
         var api = new Http.HttpServices
         {

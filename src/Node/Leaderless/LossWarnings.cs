@@ -20,4 +20,11 @@ internal static partial class LossWarnings
         "a client has repeated a write to {Table}, and an earlier attempt that was held up may replace a later write "
         + "of that row: {Reason}. This is logged once a minute at most")]
     public static partial void LateAttempt(ILogger logger, string table, string reason);
+
+    /// <summary>Only the age that a repeat states keeps it from replacing a later write.</summary>
+    [LoggerMessage(1930, LogLevel.Warning,
+        "a client has repeated a write to {Table}, and only its stated age tells when the first attempt began. If the "
+        + "repeat was held up on its way, it may replace a later write of that row. This is logged once a minute at "
+        + "most")]
+    public static partial void JudgedByAge(ILogger logger, string table);
 }

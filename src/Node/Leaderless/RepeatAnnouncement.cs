@@ -11,6 +11,7 @@ internal sealed class RepeatAnnouncement(CopyParts parts)
     private static readonly TimeSpan _betweenWarnings = TimeSpan.FromMinutes(1);
 
     private long _warnedAt;
+    private long _warnedOfAgeAt;
 
     /// <summary>Announces a repeat, and warns if that can't stop its earlier attempts.</summary>
     /// <param name="table">The table's name.</param>
@@ -29,6 +30,29 @@ internal sealed class RepeatAnnouncement(CopyParts parts)
             return repetition;
         }
 
+        var known = await AnnounceAsync(table, place, repetition, options, arrivedAt, cancellation)
+            .ConfigureAwait(false);
+        if (known is { Kind: RepeatKind.Repeat, AgeMs: not null, Revision: null, StatesBefore: [] })
+        {
+            WarnOfAge(table);
+        }
+
+        return known;
+    }
+
+    /// <summary>Warns of an attempt that has written, although its repeat was announced while it did.</summary>
+    public void WarnIfSuperseded(string table, WriteAttempt? attempt)
+    {
+        if (attempt is { } written && parts.Own.Attempts.IsSuperseded(written))
+        {
+            Warn(table, "this node stalled in that attempt, which matters only if its clock is ahead of another's");
+        }
+    }
+
+    private async ValueTask<Repetition> AnnounceAsync(
+        string table, byte[] place, Repetition repetition, RowOptions options, long arrivedAt,
+        CancellationToken cancellation)
+    {
         // Older nodes neither know the question nor name their attempts.
         if (parts.Layouts.Rows.StateVersion < EntryFormats.OfAnnouncedRepeats)
         {
@@ -72,16 +96,7 @@ internal sealed class RepeatAnnouncement(CopyParts parts)
         var answered = answers.Index().Aggregate(0ul, (set, one) => one.Item is null ? set : set | (1ul << one.Index));
         var overlaps = repetition.HasOneKey && isMajority
             && quorum.IsReachedBy(answered) && parts.HoldersOf(partition).Step == holders.Step;
-        return overlaps ? Judge(repetition, [.. answers.OfType<ReadOnlyMemory<byte>>()]) : repetition;
-    }
-
-    /// <summary>Warns of an attempt that has written, although its repeat was announced while it did.</summary>
-    public void WarnIfSuperseded(string table, WriteAttempt? attempt)
-    {
-        if (attempt is { } written && parts.Own.Attempts.IsSuperseded(written))
-        {
-            Warn(table, "this node stalled in that attempt, which matters only if its clock is ahead of another's");
-        }
+        return overlaps ? Judge(table, repetition, [.. answers.OfType<ReadOnlyMemory<byte>>()]) : repetition;
     }
 
     private async Task TellAsync(string table, string node, CopyRequest request, bool isNeeded)
@@ -95,18 +110,36 @@ internal sealed class RepeatAnnouncement(CopyParts parts)
 
     private void Warn(string table, string reason)
     {
-        var last = Volatile.Read(ref _warnedAt);
-        if ((last == 0 || parts.Time.GetElapsedTime(last) >= _betweenWarnings)
-            && Interlocked.CompareExchange(ref _warnedAt, parts.Time.GetTimestamp(), last) == last)
+        if (IsDue(ref _warnedAt))
         {
             LossWarnings.LateAttempt(parts.Logger, table, reason);
         }
     }
 
-    private static Repetition Judge(Repetition repetition, List<ReadOnlyMemory<byte>> answers)
+    private void WarnOfAge(string table)
     {
-        if (answers.TrueForAll(answer => answer.Span[0] == (byte)AttemptTrace.None))
+        if (IsDue(ref _warnedOfAgeAt))
         {
+            LossWarnings.JudgedByAge(parts.Logger, table);
+        }
+    }
+
+    private bool IsDue(ref long warnedAt)
+    {
+        var last = Volatile.Read(ref warnedAt);
+        return (last == 0 || parts.Time.GetElapsedTime(last) >= _betweenWarnings)
+            && Interlocked.CompareExchange(ref warnedAt, parts.Time.GetTimestamp(), last) == last;
+    }
+
+    private Repetition Judge(string table, Repetition repetition, List<ReadOnlyMemory<byte>> answers)
+    {
+        if (answers.TrueForAll(answer => (AttemptTrace)answer.Span[0] is AttemptTrace.None or AttemptTrace.NoneLately))
+        {
+            if (answers.Exists(answer => answer.Span[0] == (byte)AttemptTrace.NoneLately))
+            {
+                WarnOfAge(table);
+            }
+
             // No earlier attempt has had its quorum, and none can get it any more.
             return new Repetition(RepeatKind.First);
         }

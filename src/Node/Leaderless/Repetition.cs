@@ -84,9 +84,11 @@ internal sealed record Repetition(RepeatKind Kind)
             return latest > revision;
         }
 
-        if (latest > 0 && StatesBefore.Contains(CopyRecord.StateOf(record)))
+        // The age lacks the time that the repeat was on its way, so it decides only what the replicas can't.
+        if (StatesBefore.Count > 0 && StatesBefore.Contains(CopyRecord.StateOf(record)) is var isSame
+            && (!isSame || latest > 0))
         {
-            return false;
+            return !isSame;
         }
 
         return FirstAt(now) is { } first && (latest == 0 ? floor >= first : latest >= first - clock.Skew);

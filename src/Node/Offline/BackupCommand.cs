@@ -189,6 +189,11 @@ internal static class BackupCommand
             output.WriteLine(RevisionRaise.IdsComeAgain);
         }
 
+        if (raisedTo is null && restore.Raises is null)
+        {
+            output.WriteLine(RevisionRaise.NoEtcdClients);
+        }
+
         output.WriteLine($"it is node {identity.Node} of a new cluster {identity.ClusterId}, epoch {identity.Epoch}: session tokens and feed");
         output.WriteLine("cursors of the cluster that was backed up are refused there");
         output.WriteLine($"start it   {Product.Command} --node {identity.Node} --data {data} --http {identity.Http} --peer {identity.Peer}");

@@ -25,6 +25,10 @@ internal static class RevisionRaise
     public const string IdsComeAgain =
         $"below state version 6 fences and ids of leases may be given out a second time: if you use locks, do this with {Raise}";
 
+    /// <summary>Tells people what to do if the cluster got its first clients of etcd after the backup.</summary>
+    public const string NoEtcdClients =
+        $"the backup knows of no client of etcd: if one came later, its watches miss changes unless you use {Raise}";
+
     private const long Margin = 1_000_000_000;
     private const int ReadBytes = 4 << 20;
 

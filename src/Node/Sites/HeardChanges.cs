@@ -112,7 +112,7 @@ internal static class HeardChanges
         var mine = SharedRows.Read(rows, table.Name, theirs.Key, revision, table.Definition.Sharing.Base);
         var isForgotten = mine.Versions.Newest is null && theirs.IsTombstone
             && SharedRows.Forgotten(rows, table.Name, revision).Has(stamp);
-        return !isForgotten && mine.Lacks(theirs);
+        return !isForgotten && mine.Lacks(theirs) && !mine.AwaitsItsWrites(theirs);
     }
 
     /// <summary>Whether the row here has the same versions, and no deadline yet. Older sites told none.</summary>

@@ -79,6 +79,9 @@ internal sealed class EventWindow
     /// <summary>Whether somebody takes its events. Then it gets more of the node's memory.</summary>
     public bool HasConsumers { get; set; }
 
+    /// <summary>Whether it has forgotten saved progress for lack of memory. Finished events then come again.</summary>
+    public bool HasForgotten { get; private set; }
+
     /// <summary>How much memory it takes.</summary>
     public long Bytes => _eventBytes + ((long)ParkedLaneBytes * Parked.Count);
 
@@ -115,6 +118,7 @@ internal sealed class EventWindow
         ReadUpTo(place);
         if (_sought.TryPeek(out var sought) && sought.Place == place && _budget?.MayLoad(Bytes) == false)
         {
+            HasForgotten = true;
             CutAt(place);
         }
 
@@ -287,6 +291,7 @@ internal sealed class EventWindow
         var hasRoom = _budget?.MayLoad(Bytes) != false;
         if (!open.IsLetter && !isCut && !hasRoom)
         {
+            HasForgotten = true;
             _read = _touched = open.Place;
             Parked.CutAt(open.Place);
         }

@@ -19,6 +19,7 @@ internal sealed partial class Subscription
     private long _savedVersion;
     private bool _savesReach;
     private string? _toldReason;
+    private bool _hasToldOfForgetting;
 
     /// <summary>Has it look at the clock, and save what has changed.</summary>
     /// <param name="savesReach">Whether it is saved even if it has only passed over changes that it does not
@@ -88,6 +89,7 @@ internal sealed partial class Subscription
             if (savesReach)
             {
                 TellIfStopped();
+                TellIfForgotten();
                 Change(IsolateFailingKeys);
             }
 
@@ -125,6 +127,15 @@ internal sealed partial class Subscription
         }
 
         _toldReason = reason;
+    }
+
+    private void TellIfForgotten()
+    {
+        if (!_hasToldOfForgetting && Look(static ledger => ledger.Window.HasForgotten))
+        {
+            _hasToldOfForgetting = true;
+            LogForgotten(_services.Log, Name);
+        }
     }
 
     private async ValueTask<bool> SaveChangesAsync(CancellationToken cancellation)

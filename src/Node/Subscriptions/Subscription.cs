@@ -37,7 +37,8 @@ internal sealed partial class Subscription : IDeliveries
     /// <summary>With so many bytes of events in open requests, a push begins no further one.</summary>
     private const int MostPushedBytes = 4 * BatchBytes;
 
-    private const string Restored = "the cluster was restored or recovered";
+    private const string Restored =
+        "the cluster was restored or recovered, so finished events may come again under new ids";
 
     private readonly SubscriptionServices _services;
     private readonly SubscriptionRow _row;
@@ -343,4 +344,8 @@ internal sealed partial class Subscription : IDeliveries
 
     [LoggerMessage(1452, LogLevel.Warning, "subscription {Name} is {State}: {Reason}")]
     private static partial void LogStopped(ILogger logger, string name, string state, string reason);
+
+    [LoggerMessage(1453, LogLevel.Warning, "subscription {Name} delivers finished events again, because this leader "
+        + "has too little memory for its saved progress: give all voters the same memory")]
+    private static partial void LogForgotten(ILogger logger, string name);
 }

@@ -47,6 +47,9 @@ internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func
     /// <summary>Whether this node's disk is low. Its copy then takes no rows.</summary>
     public Func<bool> IsDiskLow { get; init; } = static () => false;
 
+    /// <summary>Says why this node can't forward requests to a leader; null when it can.</summary>
+    public Func<string, string?> WhyNotForward { get; init; } = static _ => null;
+
     /// <summary>What must be so for this node to serve tables without a leader. Those need no log.</summary>
     public Check[] LeaderlessChecks() => Array.FindAll(Checks(), check => check.Name is not ("leader" or "applied"));
 
@@ -63,7 +66,9 @@ internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func
         return
         [
             new("running", IsStopping ? "the node stops" : null),
-            new("leader", status.Leader is null ? "no leader is known" : status.LeaderUnreachable),
+            new("leader", status.Leader is null
+                ? "no leader is known"
+                : status.LeaderUnreachable ?? WhyNotForward(status.Leader.Id)),
             new("rebuilt", status.RebuildReason is { } lost ? $"this node is being rebuilt from the others: {lost}"
                 : status.IsNew ? "this node is new, and has yet to catch up with the others"
                 : null),

@@ -38,6 +38,11 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         var place = SharedRows.KeyOf(table.Name, key.Span);
         var row = rows.Find(table.Name, key.Span);
         var stored = SharedRows.Of(key, rows.Find(SystemTables.Versions, place)?.Value, row?.Value, table.BaseOrigin);
+        if (shared.HasThirdRules && !theirs.IsWrite && stored.AwaitsItsWrites(theirs))
+        {
+            return false;
+        }
+
         var known = ExpiriesOf(stored, row?.Lease ?? 0);
         var (mine, expiries) = (stored.Versions, known.With(theirs.Expiries));
         if (shared.HasSecondRules && table.Rule == ConflictRule.Newest && !theirs.IsWrite

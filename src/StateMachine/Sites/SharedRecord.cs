@@ -42,6 +42,8 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     /// <summary>Whether it only says that the row was removed. A row whose columns are merged keeps more than that.</summary>
     public bool IsTombstone => Versions is { Merged: null, Versions: [{ IsDelete: true }] };
 
+    private bool HasValue => Versions.Versions.Any(static version => !version.IsDelete);
+
     /// <summary>The <see cref="Sender"/> of a stored record, without reading the rest.</summary>
     public static ulong SenderOf(ReadOnlySpan<byte> record) =>
         record[0] >= FormatWithSender ? BinaryPrimitives.ReadUInt64LittleEndian(record[1..]) : 0;
@@ -132,6 +134,23 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
 
     /// <summary>Brings its versions together with those of another record of the row.</summary>
     public RowVersions MergeVersions(SharedRecord other) => RenewedBy(other).Merge(other.RenewedBy(this));
+
+    /// <summary>
+    /// Whether the row has expired here with writes that another record has not seen, and that record adds only a later
+    /// deadline. The row must not return yet: a write over it would replace those writes unread. The other site sends
+    /// the row again once it has them.
+    /// </summary>
+    public bool AwaitsItsWrites(SharedRecord other)
+    {
+        if (Expiries.IsEmpty || HasValue || !other.HasValue || !Versions.Seen.Covers(other.Versions.Seen))
+        {
+            return false;
+        }
+
+        // The expiry of a merged row has a stamp of its own.
+        var end = Versions.Merged?.Last;
+        return Expiries.Timed().Any(write => write != end && !other.Versions.Seen.Has(write));
+    }
 
     /// <summary>Whether another record of the row has anything that this one lacks.</summary>
     public bool Lacks(SharedRecord other) => !Versions.Seen.Covers(other.Versions.Seen)

@@ -33,6 +33,24 @@ public sealed class HealthTests
     }
 
     [Fact]
+    public async Task Follower_is_not_ready_while_the_leaders_http_port_is_closed()
+    {
+        var members = TestNode.Members(2);
+        await using var elsewhere = await TestNode.LeaderAsync();
+        await using var follower = await TestNode.StartAsync(members[1], members);
+        follower.Consensus.Follow(elsewhere.Consensus, members[0]);
+
+        await Eventually.HoldsAsync("it warns", () => follower.Logged.Lines.Count > 0);
+        var (status, text) = await TextAsync(follower, "/readyz");
+        Assert.Equal(503, status);
+        Assert.StartsWith("[-]leader: it can't connect to the HTTP port of the leader", text, StringComparison.Ordinal);
+
+        await using var leader = await TestNode.StartAsync(members[0], members);
+        await Eventually.HoldsAsync(
+            "it is ready", () => Array.TrueForAll(follower.Services.Health.Checks(), check => check.Wrong is null));
+    }
+
+    [Fact]
     public async Task A_data_folder_that_takes_no_writes_is_told()
     {
         await using var node = await TestNode.LeaderAsync();

@@ -56,6 +56,9 @@ internal sealed class TestNode : IAsyncDisposable
 
     public static History History { get; } = new(ClusterId, 1);
 
+    /// <summary>The warnings of its API.</summary>
+    public Security.LogLines Logged { get; private init; } = null!;
+
     public BackupSource Backups { get; private init; } = null!;
 
     public TestCopies Copies { get; private init; } = null!;
@@ -142,11 +145,14 @@ internal sealed class TestNode : IAsyncDisposable
             LeaderlessOptions.Of(options, folder.Path, space) with { Log = new PlacementLog(consensus) },
             new OnlyHolder(self.Id), store, TimeProvider.System, NullLogger.Instance);
         backups.GatherCopies = leaderless.GatherAsync;
+        var logged = new Security.LogLines();
         var server = await NodeHost.StartApiAsync(
-            options, history ?? History, consensus, store, leases, backups, () => node?.NotWritable, NullLoggerFactory.Instance, TimeProvider.System, space, diagnosis,
+            options, history ?? History, consensus, store, leases, backups, () => node?.NotWritable, logged.Factory,
+            TimeProvider.System, space, diagnosis,
             audit ?? AuditLog.Of(folder.Path, self.Id), leaderless: leaderless);
         return node = new TestNode(folder, store, consensus, leases, server, self)
         {
+            Logged = logged,
             Backups = backups,
             Copies = copies,
             Space = space,

@@ -160,6 +160,57 @@ public sealed class RepeatedWriteTests
         Assert.Equal(Theirs, await copies[1].ValueAsync("k"));
     }
 
+    [Theory]
+    [InlineData("newest")]
+    [InlineData("record")]
+    [InlineData("merge")]
+    public async Task Repeat_that_was_long_on_its_way_undoes_no_later_write(string rule)
+    {
+        await using var copies = TestCopies.Start(2, $$"""{"key":"given","leaderless":{},"conflicts":"{{rule}}"}""");
+        await AttemptAsync(copies[1], Mine, ageMs: 0);
+        await copies[2].DeleteAsync("k");
+        PassHorizon(copies);
+        copies.Nodes.ToList().ForEach(node => node.Time.Ahead = TimeSpan.FromMinutes(10));
+
+        Assert.IsType<RowOutcome.NotRepeated>(await AttemptAsync(copies[2], Mine, ageMs: 1));
+        Assert.Null(await copies[1].ValueAsync("k"));
+    }
+
+    [Theory]
+    [InlineData(null, true, false)]
+    [InlineData(null, false, true)]
+    [InlineData(1, true, true)]
+    public async Task Repeat_warns_if_it_depends_on_its_age(int? w, bool remembersLong, bool warns)
+    {
+        await using var copies = TestCopies.Start(3);
+        await copies[1].PutAsync("other", Theirs, new RowOptions(W: RowOptions.All));
+        if (remembersLong)
+        {
+            PassHorizon(copies);
+        }
+
+        await AttemptAsync(copies[2], Mine, ageMs: remembersLong ? 1 : 1_200_000, w);
+
+        var lines = copies[2].Logged.Lines;
+        Assert.Equal(warns, lines.Exists(line => line.Contains("its stated age", StringComparison.Ordinal)));
+    }
+
+    [Fact]
+    public void Replica_says_when_its_memory_barely_covers_a_repeat()
+    {
+        var time = new Leases.ManualTime();
+        var log = new AttemptLog(time);
+        byte[] question = [.. new WriteAttempt(7, 1000).Encode(), .. BitConverter.GetBytes(1000L)];
+
+        var traces = ((int[])[0, 2, 60]).Select(seconds =>
+        {
+            time.Advance(TimeSpan.FromSeconds(seconds));
+            return (AttemptTrace)log.Announce(question)[0];
+        });
+
+        Assert.Equal([AttemptTrace.Unknown, AttemptTrace.NoneLately, AttemptTrace.None], traces.ToList());
+    }
+
     [Fact]
     public async Task Replica_that_has_restarted_does_not_vouch_for_a_repeat()
     {

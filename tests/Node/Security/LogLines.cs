@@ -12,6 +12,9 @@ internal sealed class LogLines : ILogger
 
     public void Clear() => _lines.Clear();
 
+    /// <summary>Gives this logger to every category.</summary>
+    public ILoggerFactory Factory => new OneLogger(this);
+
     public IDisposable? BeginScope<TState>(TState state)
         where TState : notnull => null;
 
@@ -22,6 +25,17 @@ internal sealed class LogLines : ILogger
         if (IsEnabled(logLevel))
         {
             _lines.Enqueue(formatter(state, exception));
+        }
+    }
+
+    private sealed class OneLogger(ILogger logger) : ILoggerFactory
+    {
+        public ILogger CreateLogger(string categoryName) => logger;
+
+        public void AddProvider(ILoggerProvider provider) => throw new NotSupportedException();
+
+        public void Dispose()
+        {
         }
     }
 }

@@ -52,6 +52,35 @@ public sealed class KeepAliveModelTests
         Assert.All(sites, static site => Assert.Equal("""{"a":1,"b":2}""", site.Leased("k")?.Value));
     }
 
+    [Theory]
+    [InlineData("newest")]
+    [InlineData("record")]
+    [InlineData("merge")]
+    public void Write_as_a_row_returns_keeps_the_cut_off_sites_patch(string rule)
+    {
+        using ModelSite one = Site(0, rule, '3'), two = Site(1, rule, '3'), three = Site(2, rule, '3');
+        ModelSite[] sites = [one, two, three];
+        one.Do(Put("k"));
+        Meet(sites);
+        two.Do(Patch("""{"b":2}"""));
+        _now += 500 * TtlMs;
+        one.Do(new Operation.RenewExpiry(one.Leased("k")!.Value.Lease));
+        _now += 600 * TtlMs;
+        EndDue([two, three], ["k"]);
+
+        two.Hear(one);
+        if (two.Leased("k") is not null)
+        {
+            two.Do(Patch("""{"c":3}"""));
+        }
+
+        Meet(sites);
+
+        Assert.All(sites, static site => Assert.Contains("\"b\":2", site.Leased("k")?.Value, StringComparison.Ordinal));
+    }
+
+    private static Operation.Patch Patch(string json) => new("t", Bytes("k"), Bytes(json), MustExist: true);
+
     private ModelSite Site(int number, string rule, char format) =>
         new(number, rule, () => ++_now, (byte)(format - '0'));
 

@@ -122,6 +122,37 @@ public sealed class SiteWarningTests
 
         Assert.Contains("the rows keep their values of n,", dropped.Text, StringComparison.Ordinal);
         Assert.Contains("rows still have values of n from before", added.Text, StringComparison.Ordinal);
+        Assert.Collection(
+            node.Logged.Lines,
+            line => Assert.Contains("was defined: the rows keep their values of n,", line, StringComparison.Ordinal),
+            line => Assert.Contains("was defined: rows still have values of n", line, StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task Table_that_is_placed_on_as_many_as_vote_is_logged()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        node.Consensus.StateVersion = RaftCluster.StateMachine.EntryFormats.OfPlacement;
+
+        await node.WriteAsync("PUT", "/v1/tables/meant", """{"key":"given","leaderless":{"n":1,"partitions":16}}""");
+        await node.WriteAsync("PUT", "/v1/tables/unsure", """{"key":"given","leaderless":{"n":1}}""");
+
+        Assert.StartsWith(
+            "the table unsure was defined: n is the number of voters, and the table is placed",
+            Assert.Single(node.Logged.Lines),
+            StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Removal_of_a_site_warns_of_its_unfinished_events()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await node.WriteAsync("PUT", "/v1/sites/us", $$"""{"urls":["{{TestNode.Members(1)[0].Url}}"]}""");
+
+        await node.WriteAsync("DELETE", "/v1/sites/us");
+
+        Assert.Contains(
+            node.Logged.Lines, line => line.StartsWith("the site us was removed", StringComparison.Ordinal));
     }
 
     private static Task WarnsAsync(TestNode site, string start) => UntilAsync(

@@ -56,6 +56,7 @@ public sealed class WindowBudgetTests
         windows.ForEach(window => Fill(window, keyLength, last: Count));
 
         Assert.InRange(_pool.Used, 0, 2 * _pool.Maximum);
+        Assert.Contains(windows, window => window.HasForgotten);
         Assert.All(windows, window =>
         {
             var progress = window.ToProgress(1, new HashSet<PendingEvent>(), keepsEnding: false);

@@ -15,12 +15,17 @@ internal sealed class SiteRemoval(string name)
     /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
     {
-        Outcome.Transacted { Results: [OperationResult.Deleted { Existed: true }, ..] } done =>
-            new Result.Deleted(done.Revision),
+        Outcome.Transacted { Results: [OperationResult.Deleted { Existed: true }, ..] } done => Removed(request, done),
         Outcome.Transacted absent => new Result.Refused(Absent(name) with { Revision = absent.Revision }),
         _ => throw new InvariantException($"no answer for {outcome}"),
     };
 
     /// <summary>There is no such site.</summary>
     public static Problem Absent(string name) => new(ProblemCode.Absent, $"there is no site '{name}': 'raftctl site list' shows them", "name");
+
+    private Result.Deleted Removed(RequestContext request, Outcome.Transacted done)
+    {
+        OperatorWarnings.SiteRemoved(request.Node.Log, name);
+        return new Result.Deleted(done.Revision);
+    }
 }

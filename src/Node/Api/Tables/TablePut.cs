@@ -13,9 +13,14 @@ namespace RaftCluster.Node.Api;
 /// <summary>Makes a table, or defines it anew.</summary>
 internal sealed class TablePut(string table, StatedDefinition stated, bool isForced) : Write
 {
+    private const string PlacedAtVoters =
+        "n is the number of voters, and the table is placed, so a read replica that joins later gets rows unless it "
+        + "has --weight 0. For a copy on every voter and no other member, make the table with \"n\":\"all\"";
+
     private readonly byte[] _key = Encoding.UTF8.GetBytes(table);
     private bool _mayPlace;
     private bool _endsSharing;
+    private bool _isPlacedAtVoters;
     private DefinitionNotes _notes = DefinitionNotes.None;
 
     /// <summary>Other sites hold history, and a shared table can't be dropped.</summary>
@@ -84,6 +89,8 @@ internal sealed class TablePut(string table, StatedDefinition stated, bool isFor
 
         after = SharingChange.KeepRules(rows, found?.Definition, after);
         _endsSharing = found is { Definition.Sites.IsEmpty: false } && after.Sites.IsEmpty;
+        _isPlacedAtVoters = found is null && after.Leaderless is { Partitions: > 0 }
+            && wanted.Leaderless is { Partitions: 0 } asked && asked.N == request.Node.Leaderless?.Copies;
         _notes = DefinitionNotes.Of(stated, found?.Definition, after);
         var hidden = HiddenColumns.WarningsOf(rows, table, found?.Definition, after);
         _notes = _notes with { Warnings = _notes.Warnings.AddRange(hidden) };
@@ -187,10 +194,22 @@ internal sealed class TablePut(string table, StatedDefinition stated, bool isFor
     public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
     {
         Outcome.Transacted { Succeeded: true, Results: [OperationResult.Written written, ..] } done =>
-            new Result.TableDefined(done.Revision, written.Version, WasThere: table == TableNames.KeyValue, _notes),
+            Defined(request, done.Revision, written.Version),
         Outcome.Transacted { Succeeded: false } refused => new Result.Refused(TableRefusal.Of(request, refused)),
         _ => throw new InvariantException($"no answer for {outcome}"),
     };
+
+    private Result.TableDefined Defined(RequestContext request, long revision, long version)
+    {
+        // Most who state such an n want a placed table, so their response has no warning.
+        var warnings = _isPlacedAtVoters ? _notes.Warnings.Add(PlacedAtVoters) : _notes.Warnings;
+        foreach (var warning in request.IsReplayed ? [] : warnings)
+        {
+            OperatorWarnings.Defined(request.Node.Log, table, warning);
+        }
+
+        return new Result.TableDefined(revision, version, WasThere: table == TableNames.KeyValue, _notes);
+    }
 }
 
 /// <summary>What a write of a definition is refused with when its precondition does not hold.</summary>

@@ -26,6 +26,9 @@ internal sealed class Forwarder : IDisposable
 
     private static readonly TimeSpan _between = TimeSpan.FromSeconds(2);
 
+    /// <summary>Longer than the pings take to give up a connection that only looks alive.</summary>
+    private static readonly TimeSpan _probeLimit = TimeSpan.FromSeconds(15);
+
     private readonly CancellationTokenSource _end = new();
 
     /// <param name="node">This node.</param>
@@ -207,6 +210,51 @@ internal sealed class Forwarder : IDisposable
     /// <summary>Sends what <see cref="PostTo"/> made.</summary>
     public Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellation) => _http.SendAsync(request, cancellation);
 
+    /// <summary>Tries the leader's HTTP port until this is disposed.</summary>
+    public LeaderApiWatch Watch(IClusterStatus cluster, ILogger log)
+    {
+        var watch = new LeaderApiWatch(
+            () => cluster.Status.Leader is { } leader && leader.Id != _node ? leader : null,
+            (leader, end) => ProbeAsync(leader, _probeLimit, end),
+            log);
+        BackgroundTasks.Start("reach of the leader's HTTP port", watch.RunAsync, _end.Token);
+        return watch;
+    }
+
+    /// <summary>Asks a node for a sign of life.</summary>
+    /// <returns>Why no connection can be made; null otherwise, also when the node is only slow.</returns>
+    internal async Task<string?> ProbeAsync(Member other, TimeSpan timeLimit, CancellationToken end)
+    {
+        try
+        {
+            using var request = new HttpRequestMessage(HttpMethod.Head, new Uri(_security.AddressOf(other.Url), "/livez"))
+            {
+                Version = HttpVersion.Version20,
+                VersionPolicy = HttpVersionPolicy.RequestVersionExact,
+            };
+            // Headers as those of a write: the other node's server has code of its own for such, which is compiled at the first.
+            request.Headers.TryAddWithoutValidation(HeaderNames.Wait, Duration.Format(_between));
+            request.Headers.TryAddWithoutValidation(HeaderNames.ForwardedBy, _node);
+            using var limit = CancellationTokenSource.CreateLinkedTokenSource(end);
+            limit.CancelAfter(timeLimit);
+            using var answer = await _http.SendAsync(request, limit.Token);
+            return null;
+        }
+        catch (Exception away) when (away is HttpRequestException or SocketException or IOException or ObjectDisposedException
+            || (away is OperationCanceledException && !end.IsCancellationRequested))
+        {
+            return away switch
+            {
+                HttpRequestException
+                {
+                    HttpRequestError: HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError,
+                } => away.Message,
+                OperationCanceledException { InnerException: TimeoutException late } => late.Message,
+                _ => null,
+            };
+        }
+    }
+
     /// <inheritdoc/>
     public void Dispose()
     {
@@ -222,26 +270,7 @@ internal sealed class Forwarder : IDisposable
         {
             while (true)
             {
-                try
-                {
-                    using var request = new HttpRequestMessage(HttpMethod.Head, new Uri(_security.AddressOf(other.Url), "/livez"))
-                    {
-                        Version = HttpVersion.Version20,
-                        VersionPolicy = HttpVersionPolicy.RequestVersionExact,
-                    };
-                    // Headers as those of a write: the other node's server has code of its own for such, which is compiled at the first.
-                    request.Headers.TryAddWithoutValidation(HeaderNames.Wait, Duration.Format(_between));
-                    request.Headers.TryAddWithoutValidation(HeaderNames.ForwardedBy, _node);
-                    using var limit = CancellationTokenSource.CreateLinkedTokenSource(end);
-                    limit.CancelAfter(_between);
-                    using var answer = await _http.SendAsync(request, limit.Token);
-                }
-                catch (Exception away) when (away is HttpRequestException or SocketException or IOException or ObjectDisposedException
-                    || (away is OperationCanceledException && !end.IsCancellationRequested))
-                {
-                    // It is down, or hangs: tried again below.
-                }
-
+                _ = await ProbeAsync(other, _between, end);
                 await Task.Delay(_between, end);
             }
         }

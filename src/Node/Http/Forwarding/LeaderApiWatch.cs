@@ -1,0 +1,54 @@
+using RaftCluster.Node.Consensus;
+
+namespace RaftCluster.Node.Http;
+
+/// <summary>Tries the leader's HTTP port, which forwarding needs. Consensus tries only its peer port.</summary>
+/// <param name="leader">Finds the leader; null when none is known, or this node leads.</param>
+/// <param name="probe">Says why no connection to a node can be made; null when it is not known to fail.</param>
+/// <param name="log">Told when the leader becomes unreachable.</param>
+internal sealed partial class LeaderApiWatch(
+    Func<Member?> leader, Func<Member, CancellationToken, Task<string?>> probe, ILogger log)
+{
+    private const int FailuresInARow = 3;
+
+    private static readonly TimeSpan _between = TimeSpan.FromSeconds(2);
+
+    private volatile Failure? _failure;
+
+    /// <summary>Why this node can't forward to a leader; null when it can.</summary>
+    public string? WhyNot(string id) =>
+        _failure is { Count: >= FailuresInARow } failure && failure.Leader == id ? failure.Why : null;
+
+    /// <summary>Tries it now and then, until it is told to stop.</summary>
+    public async Task RunAsync(CancellationToken stop)
+    {
+        while (true)
+        {
+            await Task.Delay(_between, stop);
+            await TryAsync(stop);
+        }
+    }
+
+    /// <summary>Tries it once.</summary>
+    public async Task TryAsync(CancellationToken stop)
+    {
+        if (leader() is not { } other || await probe(other, stop) is not { } cause)
+        {
+            _failure = null;
+            return;
+        }
+
+        var count = _failure is { } before && before.Leader == other.Id ? before.Count + 1 : 1;
+        var why = $"it can't connect to the HTTP port of the leader, {other.Id}: {cause}";
+        _failure = new Failure(other.Id, count, why);
+        if (count == FailuresInARow)
+        {
+            LogUnreachable(log, why);
+        }
+    }
+
+    [LoggerMessage(36, LogLevel.Warning, "is not ready: {Reason}")]
+    private static partial void LogUnreachable(ILogger logger, string reason);
+
+    private sealed record Failure(string Leader, int Count, string Why);
+}
