@@ -71,7 +71,39 @@ internal static class BackgroundTasks
     public static void Start(string name, Func<CancellationToken, Task> work, CancellationToken stop) =>
         _ = RunAsync(name, OnFailure.Restart, work, stop);
 
-    /// <summary>Reports the failure of work that runs once, and that its owner awaits only when it stops.</summary>
+    /// <summary>Runs a job whose failure the node outlives. The job begins on the caller's thread.</summary>
+    /// <param name="name">Names the job in the log.</param>
+    /// <param name="job">The job. Its owner may cancel it, or dispose of what it uses, at any time.</param>
+    /// <param name="failed">
+    /// Undoes what the owner has set up for the job, so that nobody waits for it and the next one can start. It is
+    /// called after any exception, also one that came before the job's first line.
+    /// </param>
+    public static async Task RunJobAsync(string name, Func<Task> job, Action? failed = null)
+    {
+        try
+        {
+            TaskFailures.Current.Starting?.Invoke(name);
+            await job().ConfigureAwait(false);
+        }
+        catch (Exception failure)
+        {
+            if (!IsShutdown(failure))
+            {
+                Report(name, OnFailure.Log, failure);
+            }
+
+            failed?.Invoke();
+        }
+    }
+
+    /// <summary>Does as <see cref="RunJobAsync"/> on a thread of the pool.</summary>
+    public static Task QueueJobAsync(string name, Func<Task> job) => Task.Run(() => RunJobAsync(name, job));
+
+    /// <summary>Does as <see cref="RunJobAsync"/> for a job that nobody awaits.</summary>
+    public static void StartJob(string name, Func<Task> job, Action? failed = null) =>
+        _ = RunJobAsync(name, job, failed);
+
+    /// <summary>Reports the failure of work that runs already, and that its owner awaits only when it stops.</summary>
     /// <param name="name">Names the work in the log.</param>
     /// <param name="onFailure">What follows an exception; a task can't be restarted.</param>
     /// <param name="task">The work. Its owner may cancel it, or dispose of what it uses, at any time.</param>
@@ -79,7 +111,8 @@ internal static class BackgroundTasks
     {
         try
         {
-            await task.ConfigureAwait(false);
+            await (TaskFailures.Current.Starting is { } starting ? InjectAsync(starting, name, task) : task)
+                .ConfigureAwait(false);
         }
         catch (Exception ended) when (IsShutdown(ended))
         {
@@ -94,7 +127,7 @@ internal static class BackgroundTasks
     /// <summary>Does as <see cref="WatchAsync"/> for work that nobody awaits.</summary>
     public static void Forget(string name, OnFailure onFailure, Task task)
     {
-        if (!task.IsCompletedSuccessfully)
+        if (!task.IsCompletedSuccessfully || TaskFailures.Current.Starting is not null)
         {
             _ = WatchAsync(name, onFailure, task);
         }
@@ -103,6 +136,19 @@ internal static class BackgroundTasks
     /// <summary>Reports an exception that background work has caught by itself.</summary>
     public static void Report(string name, OnFailure onFailure, Exception failure) =>
         TaskFailures.Current.Report(name, onFailure, failure);
+
+    /// <summary>Work that runs already can't be kept from starting, so a test's exception comes at its end.</summary>
+    private static async Task InjectAsync(Action<string> starting, string name, Task task)
+    {
+        try
+        {
+            await task.ConfigureAwait(false);
+        }
+        finally
+        {
+            starting(name);
+        }
+    }
 
     private static bool IsShutdown(Exception thrown) => thrown is OperationCanceledException or ObjectDisposedException;
 }

@@ -22,7 +22,7 @@ internal sealed partial class TaskFailures(ILogger logger, Action<int, string> s
     /// <summary>Measures the pauses before restarts.</summary>
     public TimeProvider Time => time;
 
-    /// <summary>Is called with a loop's name each time that the loop starts. A test throws from it.</summary>
+    /// <summary>Is called with a task's name each time that the task runs. A test throws from it.</summary>
     public Action<string>? Starting { get; init; }
 
     /// <summary>Makes this the one of the process. Until then a failure ends no process.</summary>

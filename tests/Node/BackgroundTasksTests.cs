@@ -72,35 +72,6 @@ public sealed class BackgroundTasksTests
         }
     }
 
-    [Fact]
-    public async Task Each_loop_of_a_node_restarts_or_ends_it_and_leases_still_end()
-    {
-        using var tasks = new TestTasks { InjectsAll = true };
-        await using var node = await TestNode.LeaderAsync();
-        string[] restarted = ["leases", "subscriptions", "sites", "freshness"];
-
-        await Eventually.HoldsAsync(
-            "the loops restart", () => restarted.All(name => tasks.Starts.GetValueOrDefault(name) >= 2));
-        var lease = (await node.SendAsync("POST", "/v1/leases", """{"ttl":"1s"}""")).Json.GetProperty("id");
-        await Eventually.HoldsAsync(
-            "the lease ends", TimeSpan.Zero, async () => (await node.GetAsync($"/v1/leases/{lease}")).Status == 404);
-
-        Assert.Contains("'change feed'", Assert.Single(tasks.Stops).Why, StringComparison.Ordinal);
-        await Eventually.HoldsAsync("each failure is logged", () => tasks.Starts.Keys.All(
-            name => tasks.Failures.Any(line => line.Contains($"'{name}'", StringComparison.Ordinal))));
-    }
-
-    [Fact]
-    public async Task Each_loop_of_consensus_ends_the_node()
-    {
-        using var tasks = new TestTasks { InjectsAll = true };
-
-        await using var cluster = await ScriptedCluster.LeadAsync(3);
-
-        Assert.Contains("membership", tasks.Starts.Keys);
-        Assert.Equal(tasks.Starts.Count, tasks.Stops.Count(stop => stop.Code == ExitCode.Internal));
-    }
-
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

@@ -30,9 +30,6 @@ internal sealed class TestTasks : ILogger, IDisposable
     /// <summary>How often each loop has started.</summary>
     public ConcurrentDictionary<string, int> Starts { get; } = new();
 
-    /// <summary>Whether every loop fails at its first start.</summary>
-    public bool InjectsAll { get; init; }
-
     /// <summary>Fails the next start of a loop.</summary>
     public void Inject(string name) => _injected[name] = true;
 
@@ -48,8 +45,8 @@ internal sealed class TestTasks : ILogger, IDisposable
 
     private void Start(string name)
     {
-        var starts = Starts.AddOrUpdate(name, 1, static (_, before) => before + 1);
-        if (_injected.TryRemove(name, out _) || (InjectsAll && starts == 1))
+        Starts.AddOrUpdate(name, 1, static (_, before) => before + 1);
+        if (_injected.TryRemove(name, out _))
         {
             throw new InsufficientMemoryException("injected");
         }

@@ -1,3 +1,5 @@
+using RaftCluster.StateMachine.Storage;
+
 namespace RaftCluster.Node.Documents;
 
 /// <summary>What open rooms need of their node, besides its changes.</summary>
@@ -12,6 +14,6 @@ internal interface IRoomHost
     /// <returns>Why it was not committed, or may not have been; null when it was.</returns>
     ValueTask<Closing?> WriteAsync(DocumentName name, RoomWrite write);
 
-    /// <summary>Reports an exception that has ended a room.</summary>
-    void Fail(Exception failure);
+    /// <summary>Reports a failure of the store that has ended a room.</summary>
+    void Fail(StorageException failure);
 }

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Changes;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Documents;
 
@@ -84,7 +85,11 @@ internal sealed class OpenRoom
 
         if (writing is not null)
         {
-            BackgroundTasks.Forget("document write", OnFailure.Log, WriteAsync(writing));
+            BackgroundTasks.StartJob("document write", () => WriteAsync(writing), () =>
+            {
+                End(Closing.Failed);
+                writing.SetResult();
+            });
         }
     }
 
@@ -119,19 +124,25 @@ internal sealed class OpenRoom
     /// <summary>Runs until the room has ended and its last write is decided.</summary>
     public async Task RunAsync()
     {
-        try
-        {
-            End(await FollowAsync());
-        }
-        catch (Exception failure)
-        {
-            Fail(failure);
-        }
-
+        await BackgroundTasks.RunAsync("document room", OnFailure.Log, _ => ServeAsync(), CancellationToken.None);
+        // Only a room that has failed has not ended yet.
+        End(Closing.Failed);
         await _writing;
         lock (_lock)
         {
             _memory.Release();
+        }
+    }
+
+    private async Task ServeAsync()
+    {
+        try
+        {
+            End(await FollowAsync());
+        }
+        catch (StorageException failure)
+        {
+            Fail(failure);
         }
     }
 
@@ -245,14 +256,12 @@ internal sealed class OpenRoom
                 write = NextWrite(write, write.IsEmpty ? null : await _rooms.Host.WriteAsync(Name, write));
             }
         }
-        catch (Exception failure)
+        catch (StorageException failure)
         {
             Fail(failure);
         }
-        finally
-        {
-            writing.SetResult();
-        }
+
+        writing.SetResult();
     }
 
     private RoomWrite? NextWrite(RoomWrite? last, Closing? refusal)
@@ -270,7 +279,7 @@ internal sealed class OpenRoom
         }
     }
 
-    private void Fail(Exception failure)
+    private void Fail(StorageException failure)
     {
         End(Closing.Failed);
         _rooms.Host.Fail(failure);

@@ -94,7 +94,7 @@ internal sealed class Rooms(ChangeHub hub, IRoomHost host, NodeBudgets budgets) 
 
     private async Task RunAsync(OpenRoom room)
     {
-        await BackgroundTasks.WatchAsync("document room", OnFailure.Log, room.RunAsync());
+        await room.RunAsync();
         lock (_lock)
         {
             _ = _running.Remove(room);

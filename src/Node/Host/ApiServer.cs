@@ -30,7 +30,7 @@ internal sealed class ApiServer(Http.HttpServices api, ApiListener listener, Fre
     {
         BeginStop();
         // Feeds have no end of their own: their readers go on at another node. So do those who wait for a lock, or for a leader.
-        BackgroundTasks.Forget("closing of rooms", OnFailure.Log, api.Rooms.StopAsync());
+        BackgroundTasks.StartJob("closing of rooms", api.Rooms.StopAsync);
         api.Feeds.Stop();
         ending.CancelAfter(_longestRest);
         await listener.StopAsync(cancellation);

@@ -23,12 +23,23 @@ internal static partial class NodeProcess
             ParentWatch.Start(stop);
         }
 
+        return await RunAsync(options, stop, log => new TaskFailures(log, FailStop.Now, time).UseForProcess(), time);
+    }
+
+    /// <summary>Runs a node in a process that may have others.</summary>
+    /// <param name="options">Its options.</param>
+    /// <param name="stop">Tells it to stop.</param>
+    /// <param name="watchTasks">Gets its log before any background work starts.</param>
+    /// <param name="time">The clock.</param>
+    internal static async Task<int> RunAsync(
+        NodeOptions options, StopSignal stop, Action<ILogger> watchTasks, TimeProvider time)
+    {
         var loading = RowStore.LoadAheadAsync();
         var diagnosis = new NodeDiagnosis(time);
         var levels = new LevelSwitch(options.LogLevel);
         using var logging = NodeLogging.Create(options, time, levels, diagnosis.Log);
         var log = logging.CreateLogger("RaftCluster.Node");
-        new TaskFailures(log, FailStop.Now, time).UseForProcess();
+        watchTasks(log);
         using var switching = levels.Listen(log);
         foreach (var warning in options.Warnings)
         {

@@ -22,6 +22,7 @@ internal sealed class CopyKeeper(
     private readonly Dictionary<string, Task> _jobs = new(StringComparer.Ordinal);
     private Task _running = Task.CompletedTask;
     private long _sweptAt;
+    private volatile bool _hasGreeted;
 
     /// <summary>Begins.</summary>
     public void Start() => _running = BackgroundTasks.RunAsync(
@@ -143,13 +144,17 @@ internal sealed class CopyKeeper(
             return;
         }
 
-        if (!_jobs.ContainsKey("first greeting"))
+        var isFirstPass = !_jobs.ContainsKey("first greeting");
+        if (!_hasGreeted)
         {
-            Run("first greeting", parts.Witnesses.GreetAsync);
-            return;
+            Run("first greeting", async stop =>
+            {
+                await parts.Witnesses.GreetAsync(stop).ConfigureAwait(false);
+                _hasGreeted = true;
+            });
         }
 
-        foreach (var node in parts.Witnesses.Untold)
+        foreach (var node in isFirstPass ? [] : parts.Witnesses.Untold)
         {
             Run($"mark {node}", token => parts.Witnesses.TellAsync(node, token));
         }
@@ -185,8 +190,7 @@ internal sealed class CopyKeeper(
         if (!_jobs.TryGetValue(name, out var before) || before.IsCompleted)
         {
             // A job that fails is due again at the next pass.
-            _jobs[name] = BackgroundTasks.WatchAsync(
-                $"leaderless {name}", OnFailure.Log, Task.Run(() => job(_stopping.Token)));
+            _jobs[name] = BackgroundTasks.QueueJobAsync($"leaderless {name}", () => job(_stopping.Token));
         }
     }
 }

@@ -82,7 +82,7 @@ internal sealed class RepeatAnnouncement(CopyParts parts)
         var isMajority = !quorum.IsSloppy && quorum.Needed >= holders.Majority;
         foreach (var node in holders.Nodes.Where(node => node != parts.Options.Node))
         {
-            BackgroundTasks.Forget("repeat", OnFailure.Log, TellAsync(table, node, request, isNeeded: !isMajority));
+            BackgroundTasks.StartJob("repeat", () => TellAsync(table, node, request, isNeeded: !isMajority));
         }
 
         var round = new ReadRound(quorum, parts.Peers, request, parts.Own.Attempts.Announce(question));

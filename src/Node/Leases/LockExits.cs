@@ -64,7 +64,7 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
 
         if (isFirst)
         {
-            BackgroundTasks.Forget("lock exits", OnFailure.Log, RunAsync(name));
+            BackgroundTasks.StartJob("lock exits", () => RunAsync(name), () => AnswerUnknown(name));
         }
 
         return await leaver.Task.ConfigureAwait(false);
@@ -77,13 +77,23 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
             try
             {
                 // They came at about the same time, with the same deadline.
-                var leaving = LeaveAsync(name, leavers, leavers[^1].Cancellation);
-                await BackgroundTasks.WatchAsync("lock exit", OnFailure.Log, leaving).ConfigureAwait(false);
+                await BackgroundTasks.RunJobAsync(
+                    "lock exit", () => LeaveAsync(name, leavers, leavers[^1].Cancellation)).ConfigureAwait(false);
             }
             finally
             {
                 Array.ForEach(leavers, static leaver => leaver.TrySetResult(new LockExit.Unknown()));
             }
+        }
+    }
+
+    /// <summary>Without this, all who give up later would wait for a job that has ended.</summary>
+    private void AnswerUnknown(string name)
+    {
+        lock (_gate)
+        {
+            _leaving.Remove(name, out var leavers);
+            leavers?.ForEach(static leaver => leaver.TrySetResult(new LockExit.Unknown()));
         }
     }
 

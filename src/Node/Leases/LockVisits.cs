@@ -82,29 +82,31 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
             Interlocked.Increment(ref _inGrace);
         }
 
-        BackgroundTasks.Forget("abandoned lock request", OnFailure.Log, GiveUpAsync(visitor));
+        BackgroundTasks.StartJob("abandoned lock request", () => GiveUpAsync(visitor), () => LeaveToLease(visitor));
     }
 
     private async Task GiveUpAsync(Visitor visitor)
     {
-        try
+        if (await WaitForTurnAsync(visitor).ConfigureAwait(false) is LockTurn.NotLeader)
         {
-            if (await WaitForTurnAsync(visitor).ConfigureAwait(false) is not LockTurn.NotLeader)
-            {
-                await RemoveAsync([visitor]).ConfigureAwait(false);
-                return;
-            }
+            // The owner may have asked the next leader already.
+            LeaveToLease(visitor);
+            return;
+        }
 
-            // The owner may have asked the next leader already. If not, its place ends with its lease.
-            lock (_gate)
-            {
-                Forget(visitor);
-            }
-        }
-        finally
+        await RemoveAsync([visitor]).ConfigureAwait(false);
+        Interlocked.Decrement(ref _inGrace);
+    }
+
+    /// <summary>Ends the grace and removes nothing: the place ends with its lease.</summary>
+    private void LeaveToLease(Visitor visitor)
+    {
+        lock (_gate)
         {
-            Interlocked.Decrement(ref _inGrace);
+            Forget(visitor);
         }
+
+        Interlocked.Decrement(ref _inGrace);
     }
 
     /// <returns>Null when the grace is over first.</returns>

@@ -314,31 +314,32 @@ internal sealed partial class Subscription : IDeliveries
 
     private async Task GuardAsync(Func<Task> work)
     {
-        try
-        {
-            await Task.Run(work, CancellationToken.None);
-        }
-        catch (OperationCanceledException) when (Over.IsCancellationRequested)
-        {
-            // Whoever serves it next goes on from the saved progress.
-        }
-        catch (StateMachine.Storage.StorageException failed)
-        {
-            _services.Consensus.Fail(failed);
-        }
-        catch (Exception broken)
+        var isDone = false;
+        await BackgroundTasks.RunAsync($"subscription {Name}", OnFailure.Log, RunAsync, Over);
+        if (!isDone && !Over.IsCancellationRequested)
         {
             // The keeper loads it anew. No stored row may end the node, or stop the deliveries for lack of memory.
-            BackgroundTasks.Report($"subscription {Name}", OnFailure.Log, broken);
             await Task.Delay(TimeSpan.FromSeconds(1), Over).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             End();
         }
-        finally
+
+        lock (_gate)
         {
-            lock (_gate)
+            _offered.Raise();
+        }
+
+        async Task RunAsync(CancellationToken over)
+        {
+            try
             {
-                _offered.Raise();
+                await Task.Run(work, CancellationToken.None);
             }
+            catch (StateMachine.Storage.StorageException failed)
+            {
+                _services.Consensus.Fail(failed);
+            }
+
+            isDone = true;
         }
     }
 

@@ -6,7 +6,7 @@ using static RaftCluster.Tests.Node.Security.GuardedNode;
 namespace RaftCluster.Tests.Node.Security;
 
 /// <summary>Each kind of token gets the same verdict on each operation, by HTTP and by etcd's API.</summary>
-public sealed class RightsMatrixTests
+public sealed partial class RightsMatrixTests
 {
     private const string Readers = "admin write read write-app read-app role-write role-read";
     private const string Writers = "admin write write-app role-write";
@@ -154,7 +154,7 @@ public sealed class RightsMatrixTests
         var parts = kind.Split('-');
         if (parts is [var role, "app"])
         {
-            return await node.MakeTokenAsync("t", $"{{'role':'{role}','on':['kv/app/']}}");
+            return await node.MakeTokenAsync("t", $"{{'role':'{role}','on':['kv/app/','$locks/app/']}}");
         }
 
         if (parts.Length == 1)

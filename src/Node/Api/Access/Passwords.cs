@@ -100,32 +100,30 @@ internal sealed class Passwords
             _attempts[name] = waiting;
         }
 
-        BackgroundTasks.Forget("password check", OnFailure.Log, CheckAsync(name, attempt, password, salt));
+        BackgroundTasks.StartJob(
+            "password check", () => CheckAsync(name, attempt, password, salt), () => End(name, attempt, null));
         return attempt.Task;
     }
 
     private async Task CheckAsync(string name, Attempt attempt, string password, PasswordSalt salt)
     {
-        string? secret = null;
-        try
-        {
-            using var timeout = new CancellationTokenSource(_maximumWait);
-            secret = await DeriveAsync(name, password, salt, timeout.Token);
-        }
-        finally
-        {
-            lock (_gate)
-            {
-                var waiting = _attempts[name];
-                waiting.Remove(attempt);
-                if (waiting.Count == 0)
-                {
-                    _attempts.Remove(name);
-                }
-            }
+        using var timeout = new CancellationTokenSource(_maximumWait);
+        End(name, attempt, await DeriveAsync(name, password, salt, timeout.Token));
+    }
 
-            attempt.SetResult(secret);
+    private void End(string name, Attempt attempt, string? secret)
+    {
+        lock (_gate)
+        {
+            var waiting = _attempts[name];
+            waiting.Remove(attempt);
+            if (waiting.Count == 0)
+            {
+                _attempts.Remove(name);
+            }
         }
+
+        attempt.SetResult(secret);
     }
 
     /// <returns>Null when its turn did not come in time.</returns>

@@ -64,17 +64,10 @@ internal sealed partial class RoomHost(NodeServices node) : IRoomHost
     }
 
     /// <inheritdoc/>
-    public void Fail(Exception failure)
+    public void Fail(StorageException failure)
     {
         LogFailure(node.Log, failure);
-        if (failure is InvariantException)
-        {
-            FailStop.Now(ExitCode.Internal, failure.Message);
-        }
-        else if (failure is StorageException failed)
-        {
-            node.Consensus.Fail(failed);
-        }
+        node.Consensus.Fail(failure);
     }
 
     /// <summary>Only the app knows whether these effects are wanted, so its operator is told of them.</summary>

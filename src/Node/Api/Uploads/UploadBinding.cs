@@ -20,7 +20,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
 
     /// <summary>The quota of a token that is no administrator's: its devices, and their refusals' bytes.</summary>
     private const long MaximumDevices = 100_000;
-    private const long MaximumOutcomeBytes = 4 << 20;
+    private const long MaximumOutcomeBytes = 2 << 20;
 
     private static readonly byte[] _null = "null"u8.ToArray();
 

@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Text;
 using Google.Protobuf;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Etcd.Leases;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Rows;
@@ -27,6 +26,8 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
 
     private static readonly TimeSpan _renewal = TimeSpan.FromSeconds(OwnLease / 3);
 
+    private readonly ClaimQueues _queues = new(api.Session.Read, api.LongReads);
+
     /// <summary>The keys of all claims to a name.</summary>
     public static WatchCreateRequest KeysOf(ByteString name)
     {
@@ -43,6 +44,11 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
     public async ValueTask<(Claim? Claim, EtcdStatus? Refusal)> HoldAsync(EtcdCall call, ByteString name, long lease, ByteString value)
     {
         call.Aborted.ThrowIfCancellationRequested();
+        if (RefuseWait(call, name) is { } denied)
+        {
+            return (null, denied);
+        }
+
         var own = lease == 0;
         if (own)
         {
@@ -99,6 +105,10 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
     public static RequestOp Put(ByteString key, long lease, ByteString value) =>
         new() { RequestPut = new PutRequest { Key = key, Lease = lease, Value = value } };
 
+    /// <summary>A wait shows whether others have claims, so it needs the right to read all of them.</summary>
+    private static EtcdStatus? RefuseWait(EtcdCall call, ByteString name) =>
+        call.RefuseRead(KeyRange.Prefix((byte[])[.. name.Span, (byte)'/']));
+
     /// <summary>The caller's token may have ended, or lost its rights, while it waited.</summary>
     private static EtcdStatus? CheckToken(EtcdCall call, Claim claim)
     {
@@ -147,9 +157,10 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
         var length = claim.Key.Span.LastIndexOf((byte)'/') + 1;
         _ = await api.Session.WaitForAsync(claim.Header.Revision, call.Aborted);
         call.Aborted.ThrowIfCancellationRequested();
+        using var place = _queues.Join(ByteString.CopyFrom(claim.Key.Span[..length]), claim.Key, claim.Created);
         while (true)
         {
-            var (before, isThere, revision) = await LookAsync(claim, claim.Key.Memory[..length], call.Aborted);
+            var (before, isThere, revision) = await place.LookAsync(call.Aborted);
             if (!isThere)
             {
                 return EtcdStatus.ClaimLost;
@@ -163,7 +174,7 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
 
             using var gone = new ChangeWaiter(
                 api.Feeds,
-                new WatchCreateRequest { Key = ByteString.CopyFrom(before.Key.Span), Filters = { WatchCreateRequest.Types.FilterType.Noput } },
+                new WatchCreateRequest { Key = before, Filters = { WatchCreateRequest.Types.FilterType.Noput } },
                 revision + 1);
             var next = gone.NextAsync(call.Aborted).AsTask();
             while (renews && await Task.WhenAny(next, Task.Delay(_renewal, api.Time, call.Aborted)) != next)
@@ -177,27 +188,6 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
                 return EtcdStatus.Stopped;
             }
         }
-    }
-
-    /// <summary>Finds the claim right before one, and whether that one is there still. What this node lacks yet can only come behind.</summary>
-    private async ValueTask<(Row? Before, bool IsThere, long Revision)> LookAsync(
-        Claim claim, ReadOnlyMemory<byte> prefix, CancellationToken aborted)
-    {
-        using var view = api.Session.Read();
-        var revision = view.Position.Revision;
-        var pace = new Pace(api.LongReads);
-        Row? before = null;
-        foreach (var row in view.Range(TableNames.KeyValue, KeyRange.Prefix(prefix), revision))
-        {
-            before = row.Created < claim.Created && row.Created > (before?.Created ?? 0) ? row : before;
-            if (pace.IsOver)
-            {
-                await pace.GoOnAsync(aborted);
-            }
-        }
-
-        await pace.EndAsync();
-        return (before, view.Get(TableNames.KeyValue, claim.Key.Span, revision)?.Created == claim.Created, revision);
     }
 
     private async ValueTask LeaveAsync(EtcdCall call, Claim? claim, long ownLease)

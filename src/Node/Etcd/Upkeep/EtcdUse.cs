@@ -26,7 +26,7 @@ internal sealed class EtcdUse(NodeServices api)
             && leadership.Leader is not null
             && Interlocked.Exchange(ref _term, leadership.Term) != leadership.Term)
         {
-            BackgroundTasks.Forget("note of etcd clients", OnFailure.Log, NoteAsync());
+            BackgroundTasks.StartJob("note of etcd clients", NoteAsync, NoteAgain);
         }
     }
 
@@ -38,7 +38,9 @@ internal sealed class EtcdUse(NodeServices api)
             new OwnRequest(api), note, removesMany: false, deadline,
             static (_, proposal, _) => proposal is Consensus.Proposal.Done))
         {
-            Volatile.Write(ref _term, -1);
+            NoteAgain();
         }
     }
+
+    private void NoteAgain() => Volatile.Write(ref _term, -1);
 }

@@ -309,7 +309,7 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
     }
 
     private void Later(Action act, TimeSpan delay) =>
-        BackgroundTasks.Forget("watch timer", OnFailure.Log, LaterAsync(act, delay));
+        BackgroundTasks.StartJob("watch timer", () => LaterAsync(act, delay), failed: act);
 
     private async Task LaterAsync(Action act, TimeSpan delay)
     {

@@ -38,7 +38,7 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
         // The call ends with its socket, also when the client closes that in good order.
         _gone = CancellationTokenSource.CreateLinkedTokenSource(call.Aborted);
         call.Http.RequestAborted = _gone.Token;
-        _receiving = BackgroundTasks.WatchAsync("gateway socket", OnFailure.Log, ReceiveAsync());
+        _receiving = BackgroundTasks.RunJobAsync("gateway socket", ReceiveAsync, call.Http.Abort);
     }
 
     /// <summary>Answers the handshake. A browser sends its token as the subprotocols <c>Bearer, TOKEN</c>.</summary>

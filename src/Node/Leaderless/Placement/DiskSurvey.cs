@@ -69,8 +69,7 @@ internal sealed class DiskSurvey(CopyParts parts, CopyServer server)
                 if (member.Asking.IsCompleted && (isUrgent || member.AskedAt == 0 || Age(member.AskedAt) >= _every))
                 {
                     member.AskedAt = parts.Time.GetTimestamp();
-                    member.Asking = BackgroundTasks.WatchAsync(
-                        "disk survey", OnFailure.Log, Task.Run(() => AskAsync(node, member)));
+                    member.Asking = BackgroundTasks.QueueJobAsync("disk survey", () => AskAsync(node, member));
                 }
             }
 

@@ -45,7 +45,7 @@ internal sealed class PartitionJobs(CopyParts parts) : IAsyncDisposable
         lock (_gate)
         {
             var job = _jobs.GetValueOrDefault((kind, partition));
-            if (job?.Ticket == ticket && job.Work is { IsCompletedSuccessfully: true, Result: { } done })
+            if (job?.Ticket == ticket && job is { Work.IsCompleted: true, Result: { } done })
             {
                 return CopyAnswer.Tell((byte[])
                 [
@@ -58,10 +58,12 @@ internal sealed class PartitionJobs(CopyParts parts) : IAsyncDisposable
                 || (job.Work.IsCompleted && parts.Time.GetElapsedTime(job.Begun) > _again);
             if (isDue && !_stopping.IsCancellationRequested)
             {
-                var work = Task.Run(() => RunAsync(kind, partition, ticket, sources));
-                _jobs[(kind, partition)] = new Job(ticket, parts.Time.GetTimestamp(), work);
+                var next = _jobs[(kind, partition)] = new Job(ticket, parts.Time.GetTimestamp());
+                next.Work = BackgroundTasks.QueueJobAsync(
+                    "partition transfer",
+                    async () => next.Result = await RunAsync(kind, partition, ticket, sources).ConfigureAwait(false));
                 _running.RemoveAll(task => task.IsCompleted);
-                _running.Add(BackgroundTasks.WatchAsync("partition transfer", OnFailure.Log, work));
+                _running.Add(next.Work);
             }
 
             return CopyAnswer.Tell(default);
@@ -165,5 +167,11 @@ internal sealed class PartitionJobs(CopyParts parts) : IAsyncDisposable
         return sum;
     }
 
-    private sealed record Job(long Ticket, long Begun, Task<Compared?> Work);
+    private sealed record Job(long Ticket, long Begun)
+    {
+        public Task Work { get; set; } = Task.CompletedTask;
+
+        /// <summary>Null unless the work has succeeded.</summary>
+        public Compared? Result { get; set; }
+    }
 }
