@@ -42,8 +42,11 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ta
     /// <summary>The holders of the tables of all voters.</summary>
     public HolderSet Voters => Newest().Voters;
 
-    /// <summary>Whether the copy is older than this process, and it has heard no other copy since the start.</summary>
-    public bool IsUnconfirmed => !_hasHeard && Newest() is not null && _wasStored;
+    /// <summary>Whether the copy is older than this process.</summary>
+    public bool WasStored => Newest() is not null && _wasStored;
+
+    /// <summary>Whether it is, and it has heard no other copy since the start.</summary>
+    public bool IsUnconfirmed => !_hasHeard && WasStored;
 
     /// <summary>Whether a record that was read in a generation may be older than a forgotten tombstone.</summary>
     public bool IsPast(long generation)

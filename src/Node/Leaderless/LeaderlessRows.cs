@@ -261,7 +261,7 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
             {
                 var row = kept.Span.SequenceEqual(gathered.Merged.Span) ? known
                     : CopyRecord.TryRead(CopyRecord.Merge(kept, told)) ?? RowVersions.None;
-                stamped = write.Add(row, OriginOf(copy, place, write), parts.Gossip.Facts.Floor);
+                stamped = write.Add(row, OriginOf(copy, place), parts.Gossip.Facts.Floor);
             }
 
             return stamped.Refusal is null ? stamped.Record : kept;
@@ -270,11 +270,12 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
     }
 
     /// <summary>
-    /// A copy that has heard nobody since its start may have been set back. Under its own id, a write would then claim
-    /// to have seen what the copy has lost. Each id stays in the row for good, so no other case gets a new one.
+    /// Under the id of a copy that was set back, a write would claim to have seen what the copy has lost. A majority
+    /// does not rule that out, since this copy is part of it. Each id stays in the row for good, so no other case gets
+    /// a new one.
     /// </summary>
-    private ulong OriginOf(LocalCopy copy, byte[] place, in VersionedWrite write) =>
-        copy.OriginOf(CopyKey.PartitionOf(place)) ^ (write.HasMajority || !parts.Gossip.IsUnconfirmed ? 0 : _start);
+    private ulong OriginOf(LocalCopy copy, byte[] place) =>
+        copy.OriginOf(CopyKey.PartitionOf(place)) ^ (parts.Witnesses.MayBeSetBack ? _start : 0);
 
     /// <summary>This node is about to lose its vote, so a write must not stay on its disk alone.</summary>
     private async ValueTask<int> PassOnAsync(LocalCopy copy, CopyRequest request, CancellationToken cancellation)

@@ -16,6 +16,24 @@ internal sealed class Witnesses(string self, OwnCopy own, Gossip gossip, CopyPee
 
     private readonly TaskCompletionSource _greeted = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly ConcurrentDictionary<string, FolderMark> _told = new(StringComparer.Ordinal);
+    private volatile bool _haveAllAnswered;
+
+    /// <summary>
+    /// Whether the folder is older than this process, and a witness has not answered since the start. That witness may
+    /// be the only one with a write that the folder has lost.
+    /// </summary>
+    public bool MayBeSetBack
+    {
+        get
+        {
+            if (!_haveAllAnswered && All.All(_told.ContainsKey))
+            {
+                _haveAllAnswered = true;
+            }
+
+            return !_haveAllAnswered && gossip.WasStored;
+        }
+    }
 
     /// <summary>Those that may not know this replica's mark.</summary>
     public IEnumerable<string> Untold => All.Where(node => _told.GetValueOrDefault(node) != own.Open().Mark);

@@ -38,6 +38,29 @@ public sealed class MergedValueTests
         await copies[1].HasAsync("k", Row(14));
     }
 
+    [Fact]
+    public async Task Set_back_copy_in_a_majority_undoes_no_add_that_a_third_has()
+    {
+        await using var copies = Start(3, mayBranch: true, Stock, Tags);
+        WantedWrite Add(int amount) => new()
+        {
+            Steps = [new RowStep(StepKind.Add, "stock", Encoding.UTF8.GetBytes($"{amount}"))],
+            Defaults = Encoding.UTF8.GetBytes(Row(0)),
+        };
+        await copies[3].WriteAsync("k", Add(1), _all);
+        copies[1].IsAway = true;
+        var setBack = await copies[3].SaveFolderAsync();
+        Assert.IsType<RowOutcome.Written>(await copies[3].WriteAsync("k", Add(10)));
+
+        copies[2].IsAway = true;
+        await setBack();
+        copies[1].IsAway = false;
+        Assert.IsType<RowOutcome.Written>(await copies[3].WriteAsync("k", Add(100)));
+        copies[2].IsAway = false;
+
+        await copies[2].HasAsync("k", Row(111));
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
