@@ -12,7 +12,10 @@ internal sealed class LogLines : ILogger
 
     public void Clear() => _lines.Clear();
 
-    /// <summary>Gives this logger to every category.</summary>
+    /// <summary>
+    /// Gives the warnings of every category to this logger. It takes no other level, so that a node makes no trace ids
+    /// for its log, and equal requests get equal responses.
+    /// </summary>
     public ILoggerFactory Factory => new OneLogger(this);
 
     public IDisposable? BeginScope<TState>(TState state)
@@ -28,9 +31,18 @@ internal sealed class LogLines : ILogger
         }
     }
 
-    private sealed class OneLogger(ILogger logger) : ILoggerFactory
+    private sealed class OneLogger(ILogger logger) : ILoggerFactory, ILogger
     {
-        public ILogger CreateLogger(string categoryName) => logger;
+        public ILogger CreateLogger(string categoryName) => this;
+
+        public IDisposable? BeginScope<TState>(TState state)
+            where TState : notnull => null;
+
+        public bool IsEnabled(LogLevel logLevel) => logLevel == LogLevel.Warning;
+
+        public void Log<TState>(
+            LogLevel logLevel, EventId eventId, TState state, Exception? exception,
+            Func<TState, Exception?, string> formatter) => logger.Log(logLevel, eventId, state, exception, formatter);
 
         public void AddProvider(ILoggerProvider provider) => throw new NotSupportedException();
 
