@@ -26,6 +26,9 @@ internal static class HeaderNames
 
     public const string Conflicts = "Raft-Conflicts";
     public const string Context = "Raft-Context";
+
+    /// <summary>The revision of a deleted or expired row's tombstone, in a table without a leader.</summary>
+    public const string Tombstone = "Raft-Tombstone";
     public const string Copies = "Raft-Copies";
     public const string StandIns = "Raft-Stand-Ins";
     public const string Leader = "Raft-Leader";

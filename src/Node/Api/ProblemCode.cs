@@ -162,6 +162,9 @@ internal sealed record Problem(ProblemCode Code, string Detail, string? Field = 
     /// <summary>Whether the same request may be sent again and may then succeed.</summary>
     public bool Retryable { get; init; }
 
+    /// <summary>The revision of a missing row's tombstone, in a table without a leader; 0 for none.</summary>
+    public long TombstoneRevision { get; init; }
+
     /// <summary>The revision of the row's last change, for the ETag of a 412; 0 for none.</summary>
     public long RowRevision { get; init; }
 

@@ -217,6 +217,12 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
             headers.ETag = ETag(problem.RowRevision);
         }
 
+        if (problem.TombstoneRevision > 0)
+        {
+            // Not an ETag: programs take that for a sign that the row exists.
+            headers[HeaderNames.Tombstone] = problem.TombstoneRevision.ToString(CultureInfo.InvariantCulture);
+        }
+
         if (status == StatusCodes.Status503ServiceUnavailable)
         {
             headers.RetryAfter = "1";

@@ -25,7 +25,8 @@ public sealed class RowChangeTests
         await node.SendAsync("PUT", "/v1/tables/pages", $$"""{"leaderless":{},"conflicts":"{{rule}}"}""");
         for (var round = 0; round < 2; round++)
         {
-            var read = (await node.GetAsync(Path))["ETag"]?.Trim('"') ?? "0";
+            var seen = await node.GetAsync(Path);
+            var read = seen["ETag"]?.Trim('"') ?? seen["Raft-Tombstone"] ?? "0";
             var header = $"Idempotency-Repeat: maybe; revision={read}";
             Assert.Equal(201, (await node.SendAsync("PUT", Path, "{}", header)).Status);
             await node.SendAsync("DELETE", Path);

@@ -15,7 +15,7 @@ internal static class CopyRefusals
             new Problem(ProblemCode.Absent, "there is no row of this key")
             {
                 Context = absent.Context,
-                RowRevision = absent.Revision,
+                TombstoneRevision = absent.Revision,
             },
         RowOutcome.StaleContext => new Problem(
             ProblemCode.PreconditionFailed,

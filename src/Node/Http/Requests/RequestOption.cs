@@ -70,6 +70,7 @@ internal static class RequestOptionNames
         [HeaderNames.Caller] = RequestOption.OfAnswers,
         [HeaderNames.Conflicts] = RequestOption.OfAnswers,
         [HeaderNames.Context] = RequestOption.OfAnswers,
+        [HeaderNames.Tombstone] = RequestOption.OfAnswers,
         [HeaderNames.Copies] = RequestOption.OfAnswers,
         [HeaderNames.StandIns] = RequestOption.OfAnswers,
         [HeaderNames.Leader] = RequestOption.OfAnswers,

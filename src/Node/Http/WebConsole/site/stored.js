@@ -27,7 +27,7 @@ export async function fetchRow(path, signal, headers = {}, onAbsent = null) {
   const answer = await send('GET', path, { signal, headers }).catch(failure => {
     absent(failure);
     // Without a leader, a missing row has the revision of its tombstone.
-    onAbsent?.(failure.headers.get('ETag')?.replaceAll('"', '') ?? 0);
+    onAbsent?.(failure.headers.get('Raft-Tombstone') ?? 0);
     return null;
   });
   return answer && storedOf(answer, signal);
