@@ -9,14 +9,11 @@ internal enum AttemptTrace : byte
     /// <summary>It may have forgotten them.</summary>
     Unknown = 0,
 
-    /// <summary>None has read the row here.</summary>
+    /// <summary>None has read the row here within the stated age.</summary>
     None = 1,
 
     /// <summary>One has read the row here.</summary>
     Read = 2,
-
-    /// <summary>As <see cref="None"/>, but its memory begins only shortly before the stated age.</summary>
-    NoneLately = 3,
 }
 
 /// <summary>
@@ -29,9 +26,6 @@ internal sealed class AttemptLog(TimeProvider time)
     /// <summary>Two generations of this size take about 2 MiB.</summary>
     private const int MaxReads = 32_768;
     private const int MaxRepeats = 4096;
-
-    /// <summary>A repeat is not taken to be on its way for longer. Its age does not count that time.</summary>
-    private const int LongestTransitMs = 60_000;
 
     private readonly Lock _gate = new();
     private readonly OrderedDictionary<ulong, long> _repeats = [];
@@ -85,15 +79,14 @@ internal sealed class AttemptLog(TimeProvider time)
         {
             Add(repeat);
             _hasUnsavedRepeats = true;
-            var spare = time.GetElapsedTime(_horizon).TotalMilliseconds - age;
-            if (spare < 0)
+            if (time.GetElapsedTime(_horizon).TotalMilliseconds < age)
             {
                 return Answer(AttemptTrace.Unknown, 0);
             }
 
             return _reads.TryGetValue(repeat.Write, out var state) || _olderReads.TryGetValue(repeat.Write, out state)
                 ? Answer(AttemptTrace.Read, state)
-                : Answer(spare < LongestTransitMs ? AttemptTrace.NoneLately : AttemptTrace.None, 0);
+                : Answer(AttemptTrace.None, 0);
         }
     }
 

@@ -32,9 +32,9 @@ internal sealed class RepeatAnnouncement(CopyParts parts)
 
         var known = await AnnounceAsync(table, place, repetition, options, arrivedAt, cancellation)
             .ConfigureAwait(false);
-        if (known is { Kind: RepeatKind.Repeat, AgeMs: not null, Revision: null, StatesBefore: [] })
+        if (DependsOnAge(known) && IsDue(ref _warnedOfAgeAt))
         {
-            WarnOfAge(table);
+            LossWarnings.JudgedByAge(parts.Logger, table);
         }
 
         return known;
@@ -96,7 +96,7 @@ internal sealed class RepeatAnnouncement(CopyParts parts)
         var answered = answers.Index().Aggregate(0ul, (set, one) => one.Item is null ? set : set | (1ul << one.Index));
         var overlaps = repetition.HasOneKey && isMajority
             && quorum.IsReachedBy(answered) && parts.HoldersOf(partition).Step == holders.Step;
-        return overlaps ? Judge(table, repetition, [.. answers.OfType<ReadOnlyMemory<byte>>()]) : repetition;
+        return overlaps ? Judge(repetition, [.. answers.OfType<ReadOnlyMemory<byte>>()]) : repetition;
     }
 
     private async Task TellAsync(string table, string node, CopyRequest request, bool isNeeded)
@@ -116,14 +116,6 @@ internal sealed class RepeatAnnouncement(CopyParts parts)
         }
     }
 
-    private void WarnOfAge(string table)
-    {
-        if (IsDue(ref _warnedOfAgeAt))
-        {
-            LossWarnings.JudgedByAge(parts.Logger, table);
-        }
-    }
-
     private bool IsDue(ref long warnedAt)
     {
         var last = Volatile.Read(ref warnedAt);
@@ -131,15 +123,17 @@ internal sealed class RepeatAnnouncement(CopyParts parts)
             && Interlocked.CompareExchange(ref warnedAt, parts.Time.GetTimestamp(), last) == last;
     }
 
-    private Repetition Judge(string table, Repetition repetition, List<ReadOnlyMemory<byte>> answers)
-    {
-        if (answers.TrueForAll(answer => (AttemptTrace)answer.Span[0] is AttemptTrace.None or AttemptTrace.NoneLately))
-        {
-            if (answers.Exists(answer => answer.Span[0] == (byte)AttemptTrace.NoneLately))
-            {
-                WarnOfAge(table);
-            }
+    /// <summary>
+    /// The age lacks the time on the way, which has no bound. So an attempt that no replica remembers may be a
+    /// forgotten one, and a row that an attempt found missing may have had a tombstone since.
+    /// </summary>
+    private static bool DependsOnAge(Repetition known) => known.Kind == RepeatKind.First
+        || (known is { AgeMs: not null, Revision: null } && known.StatesBefore.DefaultIfEmpty().Contains(0));
 
+    private static Repetition Judge(Repetition repetition, List<ReadOnlyMemory<byte>> answers)
+    {
+        if (answers.TrueForAll(answer => answer.Span[0] == (byte)AttemptTrace.None))
+        {
             // No earlier attempt has had its quorum, and none can get it any more.
             return new Repetition(RepeatKind.First);
         }

@@ -180,35 +180,34 @@ public sealed class RepeatedWriteTests
     [InlineData(null, true, false)]
     [InlineData(null, false, true)]
     [InlineData(1, true, true)]
-    public async Task Repeat_warns_if_it_depends_on_its_age(int? w, bool remembersLong, bool warns)
+    public async Task Repeat_warns_if_it_depends_on_its_age(int? w, bool wasThere, bool warns)
     {
-        await using var copies = TestCopies.Start(3);
-        await copies[1].PutAsync("other", Theirs, new RowOptions(W: RowOptions.All));
-        if (remembersLong)
-        {
-            PassHorizon(copies);
-        }
+        await using var copies = TestCopies.Start(2);
+        await copies[1].PutAsync(wasThere ? "k" : "other", Theirs);
+        await AttemptAsync(copies[1], Mine, ageMs: 0);
+        PassHorizon(copies);
 
-        await AttemptAsync(copies[2], Mine, ageMs: remembersLong ? 1 : 1_200_000, w);
+        await AttemptAsync(copies[2], Mine, ageMs: 1, w);
 
-        var lines = copies[2].Logged.Lines;
-        Assert.Equal(warns, lines.Exists(line => line.Contains("its stated age", StringComparison.Ordinal)));
+        Assert.Equal(warns, HasWarnedOfAge(copies[2]));
     }
 
-    [Fact]
-    public void Replica_says_when_its_memory_barely_covers_a_repeat()
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3_600_000)]
+    public async Task Repeat_of_a_forgotten_attempt_warns_whatever_its_age(long ageMs)
     {
-        var time = new Leases.ManualTime();
-        var log = new AttemptLog(time);
-        byte[] question = [.. new WriteAttempt(7, 1000).Encode(), .. BitConverter.GetBytes(1000L)];
+        await using var copies = TestCopies.Start(1);
+        await AttemptAsync(copies[1], Mine, ageMs: 0);
+        await copies[1].PutAsync("k", Theirs);
+        await copies[1].StopAsync();
+        copies[1].Begin();
+        await copies[1].PutAsync("other", Theirs);
+        PassHorizon(copies);
 
-        var traces = ((int[])[0, 2, 60]).Select(seconds =>
-        {
-            time.Advance(TimeSpan.FromSeconds(seconds));
-            return (AttemptTrace)log.Announce(question)[0];
-        });
+        await AttemptAsync(copies[1], Mine, ageMs);
 
-        Assert.Equal([AttemptTrace.Unknown, AttemptTrace.NoneLately, AttemptTrace.None], traces.ToList());
+        Assert.True(HasWarnedOfAge(copies[1]));
     }
 
     [Fact]
@@ -222,6 +221,9 @@ public sealed class RepeatedWriteTests
 
         Assert.Equal(new RowOutcome.NotRepeated(), await AttemptAsync(copies[1], Mine, ageMs: 3_600_000));
     }
+
+    private static bool HasWarnedOfAge(TestHolder node) =>
+        node.Logged.Lines.Exists(line => line.Contains("its stated age", StringComparison.Ordinal));
 
     /// <summary>Has the replicas' memory of attempts reach back further than any repeat waits.</summary>
     private static void PassHorizon(TestCopies copies) =>
