@@ -3,11 +3,12 @@ using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.StateMachine.Sites;
 
-/// <summary>Brings back the writes of a merged row that expired at one site while another kept the row alive.</summary>
+/// <summary>Brings back the writes of a row that expired at one site while another kept the row alive.</summary>
 /// <remarks>
-/// The expiry of a merged row is a delete. The record still lists the deadlines at which the deleted writes ended, and
-/// a write returns from a site that has a later deadline for it. A write that a record has seen and does not list is
-/// removed for good, and that wins every merge. So sites that keep no such lists come to the same rows.
+/// The expiry of a merged row is a delete, and in other rows an expired version gives way to any other. The record
+/// still lists the deadlines at which those writes ended, and a write returns from a site that has a later deadline for
+/// it. A write that a record has seen and does not list is removed for good, and that wins every merge. So sites that
+/// keep no such lists come to the same rows.
 /// </remarks>
 internal static class ExpiredWrites
 {
@@ -15,26 +16,37 @@ internal static class ExpiredWrites
     private const int MaximumListed = 16;
 
     /// <summary>The expired writes that a record lists.</summary>
-    public static IEnumerable<Stamp> Of(SharedRecord record) => record.Versions.Merged is { IsBranched: true } merged
-        ? record.Expiries.Timed().Where(stamp => !merged.Writes.Contains(stamp))
+    public static IEnumerable<Stamp> Of(SharedRecord record) => CanList(record.Versions)
+        ? record.Expiries.Timed().Where(stamp => !Has(record.Versions, stamp))
         : [];
 
     /// <summary>A record's row, with the expired writes that another record has kept alive.</summary>
     public static RowVersions Revive(SharedRecord record, SharedRecord other)
     {
-        if (record.Expiries.IsEmpty || record.Versions.Merged is not { } row
-            || other.Versions.Merged is not { IsBranched: true } alive)
+        var (mine, theirs) = (record.Versions, other.Versions);
+        if (record.Expiries.IsEmpty)
         {
-            return record.Versions;
+            return mine;
         }
 
         var renewed = Of(record)
             .Where(stamp => other.Expiries.Of(stamp) is { IsTimed: true } later
                 && later.Deadline > record.Expiries.Of(stamp).Deadline)
             .ToList();
+        if (mine.Merged is null && theirs.Merged is null)
+        {
+            var versions = theirs.Versions.Where(version => !version.IsDelete && renewed.Contains(version.Stamp));
+            return renewed.Count == 0 ? mine : RowVersions.Of(mine.Seen, mine.Versions.Concat(versions));
+        }
+
+        if (mine.Merged is not { } row || theirs.Merged is not { IsBranched: true } alive)
+        {
+            return mine;
+        }
+
         var branches = alive.Branches.Where(branch => renewed.Contains(branch.Stamp)).ToList();
         return branches.Count == 0
-            ? record.Versions
+            ? mine
             : RowVersions.Of(MergedRow.Of(row.Seen, row.Last, row.Branches.Concat(branches), row.Sums));
     }
 
@@ -45,27 +57,37 @@ internal static class ExpiredWrites
     /// <param name="other">The other one.</param>
     public static Expiries AfterMerge(Expiries expiries, RowVersions both, SharedRecord one, SharedRecord other)
     {
-        if (both.Merged is not { } merged || (one.Expiries.IsEmpty && other.Expiries.IsEmpty))
+        if (one.Expiries.IsEmpty && other.Expiries.IsEmpty)
         {
             return expiries;
         }
 
-        var expired = Of(one).Union(Of(other))
-            .Where(stamp => !merged.Writes.Contains(stamp) && !HasRemoved(one, stamp) && !HasRemoved(other, stamp));
+        var expired = Ended(one).Union(Ended(other))
+            .Where(stamp => !Has(both, stamp) && !HasRemoved(one, stamp) && !HasRemoved(other, stamp));
         return List(expiries, expired, one.Expiries.With(other.Expiries));
     }
 
     /// <summary>Adds the expired writes of a row after a local write. A delete or a new row has none.</summary>
     public static Expiries AfterWrite(Expiries expiries, RowVersions written, SharedRecord before) =>
-        written.Merged is { IsThere: true } && before.Versions.Merged is { IsThere: true }
+        written.Newest is { IsDelete: false } && before.Versions.Newest is { IsDelete: false }
             ? List(expiries, Of(before), before.Expiries)
             : expiries;
 
-    /// <summary>Adds all writes of a row that has just expired.</summary>
+    /// <summary>Adds the writes of a row that have just expired.</summary>
     public static Expiries AfterEnd(Expiries expiries, SharedRecord before) =>
-        before.Versions.Merged is { IsBranched: true }
-            ? List(expiries, before.Expiries.Timed(), before.Expiries)
-            : expiries;
+        CanList(before.Versions) ? List(expiries, before.Expiries.Timed(), before.Expiries) : expiries;
+
+    private static bool CanList(RowVersions row) => row.Merged is null or { IsBranched: true };
+
+    private static bool Has(RowVersions row, Stamp write) =>
+        row.Merged?.Writes.Contains(write) ?? row.Versions.Any(version => version.Stamp == write);
+
+    /// <summary>The listed writes, and an expired version that still stands for its row.</summary>
+    private static IEnumerable<Stamp> Ended(SharedRecord record) =>
+        record.Versions is { Merged: null, Versions: [{ IsDelete: true } last] }
+        && record.Expiries.Of(last.Stamp).IsTimed
+            ? Of(record).Append(last.Stamp)
+            : Of(record);
 
     private static bool HasRemoved(SharedRecord record, Stamp write) =>
         record.Versions.Seen.Has(write) && record.Expiries.Of(write).IsNever;

@@ -95,7 +95,7 @@ internal static class LocalWrites
                 ? ExpiryLeases.ExpiryOfWrite(rows, shared, row.Held.Lease, place)
                 : default;
             var expiries = Expiries.None.With(MergedWrites.StampOf(versions), expiry);
-            if (shared.HasThirdRules && before.Merged is not null && !expiry.IsNever
+            if (shared.HasThirdRules && before.Newest is not null && !expiry.IsNever
                 && rows.Find(SystemTables.Versions, place) is { } stored)
             {
                 var record = new SharedRecord(row.Id.Key, before)

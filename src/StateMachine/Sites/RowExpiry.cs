@@ -177,8 +177,9 @@ internal static class RowExpiry
         var left = RowVersions.Of(
             before.Versions.Seen,
             before.Versions.Versions.Where((one, at) => at == 0 || before.Expiries.Of(one.Stamp) != due));
-        SharedRows.Store(
-            rows, place, before with { Versions = left, Expiries = before.Expiries.For(left) }, before.Versions);
+        var expiries = before.Expiries.For(left);
+        expiries = shared.HasThirdRules ? ExpiredWrites.AfterEnd(expiries, before) : expiries;
+        SharedRows.Store(rows, place, before with { Versions = left, Expiries = expiries }, before.Versions);
         if (rows.Find(table.Name, before.Key.Span) is { } row)
         {
             // If-Match must notice that the versions have changed.

@@ -42,11 +42,11 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     {
         var lost = told.Versions.Newest!;
         var stored = rows.Find(SystemTables.Versions, SharedRows.KeyOf(table.Name, key.Span));
-        var mine = SharedRows.Of(key, stored?.Value, rows.Find(table.Name, key.Span)?.Value, table.BaseOrigin).Versions;
+        var mine = SharedRows.Of(key, stored?.Value, rows.Find(table.Name, key.Span)?.Value, table.BaseOrigin);
         var winners = ConflictRecord.WinnersOf(told);
         // A forgotten tombstone can still lose to a write of a restored site.
         var forgotten = table.Forgotten(rows);
-        var isDone = mine.Newest is null
+        var isDone = mine.Versions.Newest is null
             ? forgotten.Has(lost.Stamp) && forgotten.Covers(winners)
             : IsPast(mine, lost.Stamp);
         if ((IsWrittenBy(lost, sender) && table.Columns is not null)
@@ -67,12 +67,13 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     /// <param name="theirs">The row at the other site.</param>
     /// <param name="losesAgain">Whether a later write of a merged row loses, whose value has all of the earlier
     /// ones.</param>
-    public void DropReplaced(RowVersions mine, RowVersions theirs, Func<Stamp, bool>? losesAgain = null)
+    public void DropReplaced(RowVersions mine, SharedRecord theirs, Func<Stamp, bool>? losesAgain = null)
     {
-        foreach (var kept in Recent(mine, theirs))
+        var seen = theirs.Versions.Seen;
+        foreach (var kept in Recent(mine, theirs.Versions))
         {
             var (stamp, winners) = (kept.Versions.Newest!.Stamp, ConflictRecord.WinnersOf(kept).Origins);
-            var wasUnaware = !winners.IsEmpty && !winners.Any(one => theirs.Seen.Has(Stamp.At(one.Number, one.Origin)));
+            var wasUnaware = !winners.IsEmpty && !winners.Any(one => seen.Has(Stamp.At(one.Number, one.Origin)));
             if (wasUnaware && (IsPast(theirs, stamp) || losesAgain?.Invoke(stamp) == true))
             {
                 Drop(stamp);
@@ -84,10 +85,12 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     public void Drop(Stamp stamp) => rows.Delete(SystemTables.Conflicts, PlaceOf(stamp));
 
     /// <summary>Whether a row has seen a write, and has nothing of it any more.</summary>
-    private static bool IsPast(RowVersions row, Stamp write) => row.Seen.Has(write)
-        && (row.Merged is { } merged
+    /// <remarks>An expired version gives way without being kept as lost, so its site is not done with it.</remarks>
+    private bool IsPast(SharedRecord row, Stamp write) => row.Versions.Seen.Has(write)
+        && (row.Versions.Merged is { } merged
             ? !ColumnConflicts.Shows(merged, write)
-            : row.Versions.All(one => one.Stamp != write));
+            : row.Versions.Versions.All(one => one.Stamp != write)
+                && !(shared.HasThirdRules && ExpiredWrites.Of(row).Contains(write)));
 
     private byte[] PlaceOf(Stamp stamp) => SharedRows.LostKey(table.Name, key.Span, stamp);
 

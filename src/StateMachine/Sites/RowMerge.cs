@@ -48,7 +48,7 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         if (shared.HasSecondRules && table.Rule == ConflictRule.Newest && !theirs.IsWrite
             && !theirs.Versions.Seen.Covers(mine.Seen))
         {
-            Losses.DropReplaced(mine, theirs.Versions);
+            Losses.DropReplaced(mine, theirs);
         }
 
         var both = theirs.IsWrite ? Resolve(mine, theirs.Versions)
@@ -83,10 +83,15 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
             expiries = expiries.WithRow(both, held);
         }
 
-        if (shared.HasThirdRules && both.Merged is not null && !theirs.IsWrite)
+        if (shared.HasThirdRules && !theirs.IsWrite)
         {
             // A keep-alive also counts for the patches that it has not seen.
-            expiries = ExpiredWrites.AfterMerge(expiries.AlignedByLease(), both, stored, theirs);
+            expiries = both.Merged is null ? expiries : expiries.AlignedByLease();
+            expiries = ExpiredWrites.AfterMerge(expiries, both, stored, theirs);
+        }
+        else if (shared.HasThirdRules && !expiries.IsEmpty)
+        {
+            expiries = ExpiredWrites.AfterWrite(expiries, both, stored);
         }
 
         if (both.Newest is not { } newest || (both.IsSame(mine) && expiries.IsSame(stored.Expiries)))
@@ -166,7 +171,7 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
     /// </summary>
     private RowVersions MergeVersions(SharedRecord mine, SharedRecord theirs, ref Expiries expiries)
     {
-        var both = mine.MergeVersions(theirs);
+        var both = mine.MergeVersions(theirs, revives: shared.HasThirdRules);
         if (both.Newest is not null || !shared.HasSecondRules)
         {
             return both;
@@ -255,7 +260,8 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
             if (shared.HasSecondRules)
             {
                 Losses.DropReplaced(
-                    mine, theirs, kept => lostThere.Exists(one => one.Lost.Origin == kept.Origin && one.Lost > kept));
+                    mine, told with { Versions = theirs },
+                    kept => lostThere.Exists(one => one.Lost.Origin == kept.Origin && one.Lost > kept));
             }
 
             foreach (var (row, losses) in (ReadOnlySpan<(MergedRow, List<(Stamp, Stamp)>)>)[(here, lostHere),

@@ -133,7 +133,10 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     }
 
     /// <summary>Brings its versions together with those of another record of the row.</summary>
-    public RowVersions MergeVersions(SharedRecord other) => RenewedBy(other).Merge(other.RenewedBy(this));
+    /// <param name="other">The other record.</param>
+    /// <param name="revives">Whether <see cref="ExpiredWrites"/> return.</param>
+    public RowVersions MergeVersions(SharedRecord other, bool revives) =>
+        RenewedBy(other, revives).Merge(other.RenewedBy(this, revives));
 
     /// <summary>
     /// Whether the row has expired here with writes that another record has not seen, and that record adds only a later
@@ -154,7 +157,7 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
 
     /// <summary>Whether another record of the row has anything that this one lacks.</summary>
     public bool Lacks(SharedRecord other) => !Versions.Seen.Covers(other.Versions.Seen)
-        || !MergeVersions(other).IsSame(Versions)
+        || !MergeVersions(other, revives: true).IsSame(Versions)
         || !ExpiredWrites.AfterMerge(Expiries.With(other.Expiries).For(Versions), Versions, this, other)
             .IsSame(Expiries);
 
@@ -171,11 +174,14 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
             .DefaultIfEmpty().MinBy(static one => one.Deadline);
 
     /// <summary>A version that expired here is there again if another site has kept it alive meanwhile.</summary>
-    private RowVersions RenewedBy(SharedRecord other) =>
-        Versions is { Merged: null, Versions: [var ended] }
-        && Expiries.HasEnded(ended)
-        && other.Expiries.Of(ended.Stamp).Deadline > Expiries.Of(ended.Stamp).Deadline
-        && other.Versions.Versions.FirstOrDefault(one => one.Stamp == ended.Stamp) is { } alive
-            ? RowVersions.Of(Versions.Seen, [alive])
-            : ExpiredWrites.Revive(this, other);
+    private RowVersions RenewedBy(SharedRecord other, bool revives)
+    {
+        var row = revives ? ExpiredWrites.Revive(this, other) : Versions;
+        return Versions is { Merged: null, Versions: [var ended] }
+            && Expiries.HasEnded(ended)
+            && other.Expiries.Of(ended.Stamp).Deadline > Expiries.Of(ended.Stamp).Deadline
+            && other.Versions.Versions.FirstOrDefault(one => one.Stamp == ended.Stamp) is { } alive
+                ? RowVersions.Of(row.Seen, row.Versions.Where(one => one.Stamp != ended.Stamp).Append(alive))
+                : row;
+    }
 }

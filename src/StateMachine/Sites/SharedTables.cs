@@ -29,7 +29,7 @@ internal sealed class SharedTables
     public bool HasSecondRules { get; private set; }
 
     /// <summary>
-    /// Whether versions name clients' leases, and merged rows list their <see cref="ExpiredWrites"/>. An entry of
+    /// Whether versions name clients' leases, and rows list their <see cref="ExpiredWrites"/>. An entry of
     /// format <see cref="EntryFormats.OfHeldVersions"/> turns that on.
     /// </summary>
     public bool HasThirdRules { get; private set; }

@@ -1,3 +1,4 @@
+using System.Text;
 using CsCheck;
 using RaftCluster.StateMachine;
 using static RaftCluster.Tests.Node.Sites.ModelSite;
@@ -12,6 +13,8 @@ namespace RaftCluster.Tests.Node.Sites;
 public sealed class KeepAliveModelTests
 {
     private const long TtlMs = 10_000;
+    private const string WithB = """{"a":1,"b":2}""";
+    private const string WithC = """{"a":1,"c":3}""";
 
     private long _now = 1_000_000_000;
 
@@ -77,6 +80,87 @@ public sealed class KeepAliveModelTests
         Meet(sites);
 
         Assert.All(sites, static site => Assert.Contains("\"b\":2", site.Leased("k")?.Value, StringComparison.Ordinal));
+    }
+
+    /// <summary>Each rule, whether the cut-off site's patch is the later one, and whether it hears first.</summary>
+    public static MatrixTheoryData<string, bool, bool> Outages { get; } =
+        new(["newest", "record"], [false, true], [false, true]);
+
+    [Theory]
+    [MemberData(nameof(Outages))]
+    public void Expired_patch_conflicts_with_one_that_was_kept_alive(string rule, bool isLater, bool hearsFirst)
+    {
+        using ModelSite one = Site(0, rule, '3'), two = Site(1, rule, '3'), three = Site(2, rule, '3');
+        ModelSite[] sites = [one, two, three];
+        one.Do(Put("k"));
+        Meet(sites);
+        foreach (var site in (ModelSite[])(isLater ? [one, one, two] : [two, one, one]))
+        {
+            site.Do(Patch(site == two ? """{"b":2}""" : """{"c":3}"""));
+        }
+
+        KeepAliveOnlyAt(one, sites);
+        (hearsFirst ? two : one).Hear(hearsFirst ? one : two);
+        Meet(sites);
+
+        AssertAllHave(sites, rule, isLater ? [WithB, WithC] : [WithC, WithB]);
+    }
+
+    [Theory]
+    [InlineData("newest")]
+    [InlineData("record")]
+    public void Patch_of_a_returned_row_does_not_replace_an_expired_one(string rule)
+    {
+        using ModelSite one = Site(0, rule, '3'), two = Site(1, rule, '3'), three = Site(2, rule, '3');
+        ModelSite[] sites = [one, two, three];
+        one.Do(Put("k"));
+        Meet(sites);
+        two.Do(Patch("""{"b":2}"""));
+        one.Do(Patch("""{"c":0}"""));
+        KeepAliveOnlyAt(one, sites);
+
+        two.Hear(one);
+        two.Do(Patch("""{"c":3}"""));
+        Meet(sites);
+
+        AssertAllHave(sites, rule, [WithC, WithB]);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Keep_alive_brings_back_all_versions_that_others_have_ended(bool wasOpen)
+    {
+        using ModelSite one = Site(0, "record", '3'), two = Site(1, "record", '3'), three = Site(2, "record", '3');
+        ModelSite[] sites = [one, two, three];
+        one.Do(Put("k"));
+        Meet(sites);
+        two.Do(Patch("""{"b":2}"""));
+        three.Do(Patch("""{"c":3}"""));
+        Meet(wasOpen ? sites : []);
+
+        KeepAliveOnlyAt(one, sites);
+        Meet([two, three]);
+        Meet(sites);
+
+        AssertAllHave(sites, "record", [WithC, WithB]);
+    }
+
+    /// <summary>All sites have these values, the newest first. With <c>newest</c> the others have lost.</summary>
+    private static void AssertAllHave(ModelSite[] sites, string rule, string[] values) => Assert.All(sites, site =>
+    {
+        var (open, lost) = (site.Row("k").Versions, site.Lost("k"));
+        Assert.Equal(values, open.Concat(lost).Select(static one => Encoding.UTF8.GetString(one.Content.Span)));
+        Assert.Equal(rule == "newest" ? 1 : values.Length, open.Length);
+    });
+
+    private void KeepAliveOnlyAt(ModelSite site, ModelSite[] sites)
+    {
+        _now += 500 * TtlMs;
+        site.Do(new Operation.RenewExpiry(site.Leased("k")!.Value.Lease));
+        _now += 600 * TtlMs;
+        EndDue(sites, ["k"]);
+        Assert.Same(site, Assert.Single(sites, static one => one.Leased("k") is not null));
     }
 
     private static Operation.Patch Patch(string json) => new("t", Bytes("k"), Bytes(json), MustExist: true);
