@@ -5,8 +5,6 @@ public sealed class LeaseTests
 {
     private static readonly string _longOwner = new('o', 257);
 
-    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
-
     /// <summary>verb, target, body, headers, field</summary>
     public static TheoryData<string, string, string?, string[], string> Malformed => new()
     {
@@ -99,7 +97,7 @@ public sealed class LeaseTests
         var put = await node.SendAsync("PUT", "/v1/kv/a?ttl=100ms", "v");
         var lease = put.Json.GetProperty("lease").GetInt64();
 
-        await node.Leases.WhenEnded(lease).WaitAsync(Cancellation);
+        await node.WaitForEndOfLeaseAsync(lease);
 
         Assert.Equal(404, (await node.GetAsync("/v1/kv/a")).Status);
         Assert.Equal(404, (await node.SendAsync("PUT", $"/v1/leases/{lease}")).Status);

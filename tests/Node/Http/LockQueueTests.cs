@@ -67,7 +67,7 @@ public sealed class LockQueueTests
         for (var times = 0; times < 2; times++)
         {
             var other = (await node.SendAsync("POST", "/v1/leases", """{"ttl":"100ms"}""")).Json.GetProperty("id").GetInt64();
-            await node.Leases.WhenEnded(other).WaitAsync(Cancellation);
+            await node.WaitForEndOfLeaseAsync(other);
         }
 
         Assert.Equal(place, Row(node)!.Waiters[0].Lease);
@@ -75,7 +75,7 @@ public sealed class LockQueueTests
         Assert.Equal(place, Number(await waiting, "lease"));
 
         // From now on it lives by keep-alives alone.
-        await node.Leases.WhenEnded(place).WaitAsync(Cancellation);
+        await node.WaitForEndOfLeaseAsync(place);
         Assert.Null(Row(node));
     }
 

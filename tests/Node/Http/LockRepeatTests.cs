@@ -19,7 +19,7 @@ public sealed class LockRepeatTests
         var granted = await node.SendAsync("PUT", Target, null, Key);
         Assert.Equal(200, granted.Status);
         // Nobody keeps it alive.
-        await node.Leases.WhenEnded(Number(granted, "lease")).WaitAsync(Cancellation);
+        await node.WaitForEndOfLeaseAsync(Number(granted, "lease"));
 
         var free = await node.SendAsync("PUT", Target, null, Key);
         Assert.Equal((409, "conflict", "not-applied", false), Told(free));

@@ -8,8 +8,6 @@ public sealed class LockTests
 {
     private static readonly string _longName = new('n', 1025);
 
-    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
-
     /// <summary>verb, target, headers, field</summary>
     public static TheoryData<string, string, string[], string> Malformed => new()
     {
@@ -127,7 +125,7 @@ public sealed class LockTests
         await using var node = await TestNode.LeaderAsync();
         var stale = await AcquireAsync(node, "x", ttl: "100ms");
         // Nobody keeps it alive.
-        await node.Leases.WhenEnded(Number(stale, "lease")).WaitAsync(Cancellation);
+        await node.WaitForEndOfLeaseAsync(Number(stale, "lease"));
         var nobody = await node.PutAsync("a", "late", $"Raft-Fence: a;{Number(stale, "fence")}");
         var fresh = await AcquireAsync(node, "y");
         var other = await node.PutAsync("a", "late", $"Raft-Fence: a;{Number(stale, "fence")}");

@@ -18,6 +18,7 @@ using RaftCluster.Node.Leases;
 using RaftCluster.Node.Security;
 using RaftCluster.Node.Space;
 using RaftCluster.StateMachine.Storage;
+using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Retention;
 using RaftCluster.Tests.StateMachine;
 
@@ -178,6 +179,15 @@ internal sealed class TestNode : IAsyncDisposable
         SendAsync("PUT", $"/v1/kv/{key}", value, headers);
 
     public Task<Answer> GetAsync(string target, params string[] headers) => SendAsync("GET", target, null, headers);
+
+    /// <summary>Waits until a lease has ended. A new leader knows no lease until it has loaded them.</summary>
+    public async Task WaitForEndOfLeaseAsync(long lease)
+    {
+        var cancellation = TestContext.Current.CancellationToken;
+        await Eventually.HoldsAsync(
+            "the leases are loaded", TimeSpan.Zero, () => Leases.LeadsAsync(cancellation).AsTask());
+        await Leases.WhenEnded(lease).WaitAsync(cancellation);
+    }
 
     public static async Task<Answer> SendAsync(
         HttpClient http, string verb, string target, byte[]? body, params string[] headers)
