@@ -47,7 +47,9 @@ internal sealed record CopyParts(
     public async ValueTask<LocalCopy> OpenAsync(Table table, CancellationToken cancellation)
     {
         await Witnesses.AwaitGreetingAsync(cancellation).ConfigureAwait(false);
-        return await Own.OpenAsync(table.Created).ConfigureAwait(false);
+        var copy = await Own.OpenAsync(table.Created).ConfigureAwait(false);
+        await Gossip.KeepHistoryAsync().ConfigureAwait(false);
+        return copy;
     }
 
     /// <summary>The nodes that hold a partition.</summary>

@@ -161,6 +161,13 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ta
         }
     }
 
+    /// <summary>
+    /// Completes when the folder names its history. Rows in a folder without that name would outlive a recovery that
+    /// has lost their table.
+    /// </summary>
+    public ValueTask KeepHistoryAsync() =>
+        _kept is not null && _keptHistory == holders.HistoryId ? ValueTask.CompletedTask : KeepAsync();
+
     private Known Newest()
     {
         var logged = holders.Holders;

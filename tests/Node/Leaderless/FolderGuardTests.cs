@@ -115,6 +115,16 @@ public sealed class FolderGuardTests
         Assert.Equal(disk, copies[2].Node.Own.Open().Origin);
     }
 
+    [Fact]
+    public async Task Folder_names_its_history_before_it_acknowledges_a_row()
+    {
+        await using var copies = TestCopies.Start(1);
+
+        await copies[1].PutAsync("k", "{}", _all);
+
+        Assert.Equal(copies[1].HistoryId, FolderNote.Of(copies[1].Node.Own.Open(), "n1")?.History);
+    }
+
     [Theory]
     [InlineData(0, "{}")]
     [InlineData(-1, null)]
