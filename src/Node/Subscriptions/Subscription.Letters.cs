@@ -22,7 +22,7 @@ internal sealed partial class Subscription
     /// Memory for dead letters that are listed or written. It has an owner of its own, since pushes that hang must not
     /// keep their own letters from either.
     /// </summary>
-    public Reservation ReserveForLetters() => _services.Budgets.SubscriptionEvents.Open($"{Name}/letters");
+    public Reservation ReserveForLetters() => _services.Budgets.SubscriptionEvents.Open($"{BudgetOwner}/letters");
 
     /// <summary>Has all dead letters delivered again. No letter is written or removed meanwhile.</summary>
     /// <returns>False when the node lacks the memory; null when nothing was done for another reason.</returns>

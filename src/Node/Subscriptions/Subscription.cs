@@ -143,6 +143,9 @@ internal sealed partial class Subscription : IDeliveries
     public ValueTask<bool> WaitAsync(CancellationToken cancellation) =>
         WaitToClaimAsync(() => _ledger.HasReady || _isLost, cancellation);
 
+    /// <summary>Whose share of memory its events count against. A token gains nothing by more subscriptions.</summary>
+    private string BudgetOwner => Owner.HasQuota ? $"token {Owner.Token}" : Name;
+
     /// <summary>
     /// Claims the events that are ready and have room; null for none. A worker's claim counts once it is saved.
     /// </summary>
@@ -155,7 +158,7 @@ internal sealed partial class Subscription : IDeliveries
         }
 
         var rendered = new List<DeliveredEvent>(events.Count);
-        var memory = _services.Budgets.SubscriptionEvents.Open(Name);
+        var memory = _services.Budgets.SubscriptionEvents.Open(BudgetOwner);
         using var rows = Store.Read();
         using var renderer = new EventRenderer(Name, Ids, rows, _services.Tables, memory);
         try
@@ -274,7 +277,7 @@ internal sealed partial class Subscription : IDeliveries
         {
             // It waits in the pool's queue, and the claim that follows reserves what is given back here.
             using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellation, Over);
-            using var memory = _services.Budgets.SubscriptionEvents.Open(Name);
+            using var memory = _services.Budgets.SubscriptionEvents.Open(BudgetOwner);
             await memory.ResizeAsync(bytes, either.Token).AsTask()
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }

@@ -140,6 +140,18 @@ public sealed class SubscriptionOwnerTests : IAsyncLifetime
         await _node.ExpectAsync(201, "PUT", One, longer, await TokenAsync("writer", "write"));
     }
 
+    [Fact]
+    public async Task Reader_leaves_half_of_the_subscriptions_to_others()
+    {
+        for (var count = 0; count < 128; count++)
+        {
+            await _node.ExpectAsync(201, "PUT", $"{One}{count}", Queue, _reader);
+        }
+
+        await _node.ExpectAsync(409, "PUT", One, Queue, _reader);
+        await _node.ExpectAsync(201, "PUT", One, Queue, await TokenAsync("another", "read"));
+    }
+
     private Task AwaitAsync(string path, string part) => Eventually.HoldsAsync(
         $"{path} with {part}",
         TimeSpan.FromMinutes(1),

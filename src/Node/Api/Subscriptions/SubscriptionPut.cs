@@ -24,7 +24,7 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
         var refusal = CheckTable(request.Node, rows)
             ?? CheckHold(request.Caller, found)
             ?? CheckOwner(request, storedOwner)
-            ?? (found is null ? CheckNew(rows) : null);
+            ?? (found is null ? CheckNew(request.Caller, rows) : null);
         if ((refusal ?? (isMoved ? CheckMove(rows) : null)) is { } problem)
         {
             return problem;
@@ -128,11 +128,28 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
         return new SubscriptionOwner(token, HasQuota: token is not null && !isAdmin, stored?.HasOwnIds ?? true);
     }
 
-    private Problem? CheckNew(IRowReader rows) =>
-        rows.SizeOf(SystemTables.Subscriptions).Rows >= SubscriptionKeeper.Most
-        ? new Problem(
-            ProblemCode.Conflict, $"a cluster has at most {SubscriptionKeeper.Most} subscriptions: delete one")
-        : SubscriptionChecks.CheckFrom(rows, input.From);
+    private Problem? CheckNew(Caller? caller, IRowReader rows)
+    {
+        var free = SubscriptionKeeper.Most - rows.SizeOf(SystemTables.Subscriptions).Rows;
+        if (free <= 0)
+        {
+            return new Problem(
+                ProblemCode.Conflict, $"a cluster has at most {SubscriptionKeeper.Most} subscriptions: delete one");
+        }
+
+        // As in the pools of memory, a reader leaves as many to others as it has.
+        if (!SubscriptionChecks.MayWrite(caller, input.Definition) && CountOwned(rows, caller?.Name) >= free)
+        {
+            return new Problem(
+                ProblemCode.Conflict,
+                $"a token that only reads may own no more subscriptions than the {free} that stay free: delete one");
+        }
+
+        return SubscriptionChecks.CheckFrom(rows, input.From);
+    }
+
+    private static int CountOwned(IRowReader rows, string? token) =>
+        SubscriptionRow.Names(rows).Count(one => SubscriptionOwner.Read(rows, one).Token == token);
 
     /// <summary>Who may read the new rows must not be shown letters of the old ones.</summary>
     private Problem? CheckMove(IRowReader rows) => DeadLetters.Read(rows, Name).Any()
