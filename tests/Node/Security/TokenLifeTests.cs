@@ -88,7 +88,7 @@ public sealed class TokenLifeTests
             passwords.OpenAsync(name, user, password, address, Cancellation).AsTask();
 
         var repeats = Enumerable.Range(0, 200).Select(_ => Try("bob", "old", "a")).ToList();
-        var guesses = Enumerable.Range(0, 200).Select(at => Try("ann", $"guess {at}", "a")).ToList();
+        var guesses = Enumerable.Range(0, 200).Select(at => Try("ann", $"guess {at}", at < 100 ? "a" : "c")).ToList();
         var rights = await Task.WhenAll(Try("ann", "right", "b"), Try("bob", "right", "a"));
 
         Assert.All(rights, right => Assert.NotNull(right.Secret));

@@ -20,6 +20,9 @@ internal sealed class Passwords
     /// <summary>How many different passwords of one user may wait. One address has half of these places.</summary>
     public const int MaximumAttempts = 8;
 
+    /// <summary>Up to so many, an address with no attempt waiting gets a place beyond those.</summary>
+    private const int MaximumWithNewAddresses = 128;
+
     private const int Rounds = 200_000;
 
     // No user has this name.
@@ -90,8 +93,9 @@ internal sealed class Passwords
                 return same.Task;
             }
 
-            if (waiting.Count >= MaximumAttempts
-                || waiting.Count(other => other.Address == attempt.Address) >= MaximumAttempts / 2)
+            var ofAddress = waiting.Count(other => other.Address == attempt.Address);
+            var maximum = ofAddress == 0 ? MaximumWithNewAddresses : MaximumAttempts;
+            if (waiting.Count >= maximum || ofAddress >= MaximumAttempts / 2)
             {
                 return Task.FromResult<string?>(null);
             }

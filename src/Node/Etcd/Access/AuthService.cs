@@ -48,9 +48,9 @@ internal sealed class AuthService(NodeServices api, EtcdHeaders headers, EtcdRea
         }
 
         // The password may be newer than this node's rows.
-        if (await reads.ConfirmAsync(call) is not null)
+        if (await reads.ConfirmAsync(call) is { } unconfirmed)
         {
-            return EtcdStatus.NoLeader;
+            return unconfirmed;
         }
 
         var newest = FindSalted(request.Name);
