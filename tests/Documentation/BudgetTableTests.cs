@@ -32,6 +32,7 @@ public sealed class BudgetTableTests
         ["document-rooms"] = ("open documents", "the socket closes with 1013"),
         ["editor-messages"] = ("messages that editors have not read", "the socket closes"),
         ["client-sockets"] = ("HTTP/1.1 connections whose request stays open", "rejected"),
+        ["busy-sockets"] = ("connections with a short request, while over an eighth of all are open", "rejected"),
         ["webhook-sockets"] = ("connections to the receivers of webhooks", "pushes wait"),
         ["forwarding-sockets"] = ("editors' sockets to the leader", "the socket closes with 1013"),
     };

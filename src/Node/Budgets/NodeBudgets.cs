@@ -5,6 +5,9 @@ namespace RaftCluster.Node.Budgets;
 /// <summary>The table of a node's pools of memory and open files. Whatever a client can multiply is in one.</summary>
 internal sealed class NodeBudgets
 {
+    /// <summary>What the server holds for a connection with one short request.</summary>
+    public const int ConnectionBytes = 24 << 10;
+
     private const long MiB = 1 << 20;
 
     /// <summary>The guarantees of memory are stated in so many parts of the root. About half are promised.</summary>
@@ -48,8 +51,10 @@ internal sealed class NodeBudgets
 
         // A client with a short request must still be able to connect.
         var held = clientConnections - (clientConnections / 16);
-        Files = new MemoryBudget("files", held + outgoing, BudgetUnit.Files);
+        var busy = Math.Max(1, Math.Min(clientConnections, Connections.Maximum / ConnectionBytes) / 2);
+        Files = new MemoryBudget("files", held + busy + outgoing, BudgetUnit.Files);
         ClientSockets = Files.AddPool("client-sockets", held, held);
+        BusySockets = Files.AddPool("busy-sockets", busy, busy);
         WebhookSockets = Files.AddPool("webhook-sockets", outgoing / 4, outgoing);
         ForwardingSockets = Files.AddPool("forwarding-sockets", outgoing / 4, outgoing);
     }
@@ -113,6 +118,9 @@ internal sealed class NodeBudgets
 
     /// <summary>HTTP/1.1 connections that a request keeps, because it stays open.</summary>
     public MemoryBudget ClientSockets { get; }
+
+    /// <summary>Connections with a short request under way. They count only while the port is crowded.</summary>
+    public MemoryBudget BusySockets { get; }
 
     /// <summary>Connections to the receivers of webhooks.</summary>
     public MemoryBudget WebhookSockets { get; }

@@ -42,6 +42,9 @@ internal sealed partial class ConnectionPlaces(string port, int most, TimeProvid
     /// <summary>The budget for the bytes that no request has read; null for none.</summary>
     public MemoryBudget? UnreadInput { get; init; }
 
+    /// <summary>Beyond so many connections, callers must share them. Below, requests take no lock for that.</summary>
+    public long Crowd { get; init; } = long.MaxValue;
+
     /// <summary>How many are taken.</summary>
     public int Taken => Volatile.Read(ref _taken);
 

@@ -16,9 +16,10 @@ internal sealed class HeldConnection(
     ConnectionContext connection, ConnectionPlaces places, TimeProvider time, Reservation? memory) : ConnectionContext
 {
     /// <summary>What the server holds for a connection with one short request.</summary>
-    public const int Cost = 24 << 10;
+    public const int Cost = NodeBudgets.ConnectionBytes;
 
     private readonly RequestSlots _slots = new();
+    private Reservation? _busy;
     private int _underWay;
     private int _streams;
     private int _isTrimmed;
@@ -44,6 +45,9 @@ internal sealed class HeldConnection(
 
     /// <summary>Whether it has more short requests than it has reserved memory for.</summary>
     public bool LacksSlots => ShortRequests > _slots.Count;
+
+    /// <summary>Whether the port is crowded, and this connection counts against no caller's share yet.</summary>
+    public bool LacksOwner => places.Taken > places.Crowd && Volatile.Read(ref _busy) is null;
 
     private int ShortRequests => Volatile.Read(ref _underWay) - Volatile.Read(ref _streams);
 
@@ -115,6 +119,22 @@ internal sealed class HeldConnection(
     {
         Volatile.Write(ref _since, time.GetTimestamp());
         Interlocked.Decrement(ref _underWay);
+        ReleaseOwnerIfIdle();
+    }
+
+    /// <summary>
+    /// Counts it against a caller's share until its short requests have ended. Such a request lasts as long as its
+    /// client likes, by sending or reading slowly, and a busy connection is never closed to make room.
+    /// </summary>
+    public bool TryCharge(MemoryBudget pool, string owner)
+    {
+        if (pool.TryReserve(1, owner) is not { } reservation)
+        {
+            return false;
+        }
+
+        Interlocked.Exchange(ref _busy, reservation)?.Dispose();
+        return true;
     }
 
     /// <summary>
@@ -135,6 +155,7 @@ internal sealed class HeldConnection(
     public void BeginStream(bool coversConnection)
     {
         Interlocked.Increment(ref _streams);
+        ReleaseOwnerIfIdle();
         if (coversConnection)
         {
             memory?.Resize(0);
@@ -167,10 +188,19 @@ internal sealed class HeldConnection(
         finally
         {
             _slots.Trim(requests: 0);
+            Interlocked.Exchange(ref _busy, null)?.Dispose();
             memory?.Dispose();
             Input?.Dispose();
             places.Leave(this);
             await base.DisposeAsync();
+        }
+    }
+
+    private void ReleaseOwnerIfIdle()
+    {
+        if (Volatile.Read(ref _busy) is not null && ShortRequests <= 0)
+        {
+            Interlocked.Exchange(ref _busy, null)?.Dispose();
         }
     }
 }

@@ -18,9 +18,20 @@ internal static class OpenRequests
     /// <returns>The rejection; null when it may go on.</returns>
     public static Problem? ReserveSlot(Call call)
     {
-        var pool = call.Api.Budgets.Requests;
+        var budgets = call.Api.Budgets;
         var connection = call.Http.Features.Get<HeldConnection>()!;
-        return connection.TryCoverRequests(pool, OwnerByCredentials(call)) ? null : Reject(pool);
+        var owner = OwnerByCredentials(call);
+        if (connection.LacksSlots && !connection.TryCoverRequests(budgets.Requests, owner))
+        {
+            return Reject(budgets.Requests);
+        }
+
+        if (connection.LacksOwner && NeedsShare(call, owner) && !connection.TryCharge(budgets.BusySockets, owner))
+        {
+            return Reject(budgets.BusySockets);
+        }
+
+        return null;
     }
 
     /// <summary>Reserves for a request that stays open, until it ends.</summary>
@@ -53,6 +64,14 @@ internal static class OpenRequests
         });
         return null;
     }
+
+    /// <summary>
+    /// Without tokens nothing tells callers apart. A read without a token, such as a probe of health, ends at once, and
+    /// must not fail because strangers have used up their common share.
+    /// </summary>
+    private static bool NeedsShare(Call call, string owner) =>
+        call.Api.Authenticator is not null
+        && (owner != MemoryBudget.Anonymous || !(HttpMethods.IsGet(call.Method) || HttpMethods.IsHead(call.Method)));
 
     private static Problem Reject(MemoryBudget pool) => new(
         ProblemCode.Overloaded,

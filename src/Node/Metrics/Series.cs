@@ -15,6 +15,10 @@ internal static class Series
 
     private const int Levels = 4;
 
+    /// <summary>The pools of each kind of budget, with their root.</summary>
+    private const int MemoryPools = 17;
+    private const int FilePools = 5;
+
     /// <summary>A table is shared by eight at most, but a cluster may know more.</summary>
     private const int Sites = 7;
     private const int Subscriptions = SubscriptionKeeper.Most;
@@ -273,11 +277,19 @@ internal static class Series
     public static readonly SeriesDefinition OpenFilesLimit = Gauge("raftcluster_open_files_limit", "How many files and connections the process may have open; process_open_handles says how many it has.");
 
     // Budgets.
-    public static readonly SeriesDefinition BudgetBytes = Gauge("raftcluster_budget_used_bytes", "Memory that is reserved, by pool; memory is the root of all.", 17, "pool");
-    public static readonly SeriesDefinition BudgetMaximumBytes = Gauge("raftcluster_budget_maximum_bytes", "The most memory that a pool may have.", 17, "pool");
-    public static readonly SeriesDefinition BudgetFiles = Gauge("raftcluster_budget_used_files", "Open files that are reserved, by pool; files is the root of all.", 4, "pool");
-    public static readonly SeriesDefinition BudgetMaximumFiles = Gauge("raftcluster_budget_maximum_files", "The most open files that a pool may have.", 4, "pool");
-    public static readonly SeriesDefinition BudgetRejections = Counter("raftcluster_budget_rejections_total", "Reservations that a pool rejected. Each made a request fail or wait.", 21, "pool");
+    public static readonly SeriesDefinition BudgetBytes = Gauge(
+        "raftcluster_budget_used_bytes", "Memory that is reserved, by pool; memory is the root of all.",
+        MemoryPools, "pool");
+    public static readonly SeriesDefinition BudgetMaximumBytes = Gauge(
+        "raftcluster_budget_maximum_bytes", "The most memory that a pool may have.", MemoryPools, "pool");
+    public static readonly SeriesDefinition BudgetFiles = Gauge(
+        "raftcluster_budget_used_files", "Open files that are reserved, by pool; files is the root of all.",
+        FilePools, "pool");
+    public static readonly SeriesDefinition BudgetMaximumFiles = Gauge(
+        "raftcluster_budget_maximum_files", "The most open files that a pool may have.", FilePools, "pool");
+    public static readonly SeriesDefinition BudgetRejections = Counter(
+        "raftcluster_budget_rejections_total", "Reservations that a pool rejected. Each made a request fail or wait.",
+        MemoryPools + FilePools, "pool");
 
     // The runtime, beside what the Prometheus library tells of it.
     public static readonly SeriesDefinition GcPause = Counter("raftcluster_runtime_gc_pause_seconds_total", "How long all threads stood still for garbage collections.");

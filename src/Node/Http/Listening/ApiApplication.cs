@@ -45,8 +45,8 @@ internal sealed class ServedContext(IFeatureCollection features)
     /// <summary>The request that is being answered.</summary>
     public DefaultHttpContext Http { get; } = new(features);
 
-    /// <summary>Whether its connection has not reserved memory for it yet.</summary>
-    public bool LacksSlot => _connection?.LacksSlots == true;
+    /// <summary>Whether its connection has yet to reserve something for it.</summary>
+    public bool LacksSlot => _connection is { LacksSlots: true } or { LacksOwner: true };
 
     /// <summary>A request begins.</summary>
     public void Begin(IFeatureCollection request)

@@ -89,11 +89,16 @@ internal sealed class SharedPort(IReadOnlyCollection<Speech> apart, TimeProvider
                 await connection.DisposeAsync();
             }
         }
-        catch (Exception ended) when (ended is IOException or OperationCanceledException)
+        catch (Exception ended)
         {
-            // Silent for too long, reset by its client, or the node stops: nobody waits for an answer.
             connection.Abort();
             await connection.DisposeAsync();
+
+            // Silent for too long, reset by its client, or the node stops: that is no failure.
+            if (ended is not (IOException or OperationCanceledException))
+            {
+                throw;
+            }
         }
         finally
         {

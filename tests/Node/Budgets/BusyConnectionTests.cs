@@ -1,0 +1,59 @@
+using System.Net.Sockets;
+using System.Text;
+using Microsoft.Extensions.Logging.Abstractions;
+using RaftCluster.Node.Security;
+using RaftCluster.Tests.EndToEnd.Cluster;
+using RaftCluster.Tests.Node.Http;
+using RaftCluster.Tests.StateMachine;
+
+namespace RaftCluster.Tests.Node.Budgets;
+
+/// <summary>A caller that keeps short requests unfinished leaves connections to the others.</summary>
+public sealed class BusyConnectionTests : IDisposable
+{
+    private const int Places = 64;
+    private const string Admin = "Authorization: Bearer an-administrators-token-of-the-file";
+
+    private readonly TemporaryFolder _folder = new();
+    private readonly List<TcpClient> _slow = [];
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    public void Dispose()
+    {
+        _slow.ForEach(client => client.Dispose());
+        _folder.Dispose();
+    }
+
+    [Theory]
+    [InlineData(true, "/v1/txn", 16)]
+    [InlineData(false, "/v3/auth/authenticate", 4)]
+    public async Task Unfinished_requests_take_only_their_callers_share(bool hasToken, string path, int share)
+    {
+        var file = Path.Combine(_folder.Path, "tokens");
+        await File.WriteAllTextAsync(file, Admin.Split(' ')[^1], Cancellation);
+        var security = new NodeSecurity(null, AdminTokens.Open(file, TimeProvider.System, NullLogger.Instance));
+        await using var node = await TestNode.LeaderAsync(
+            options => options with { Security = security, MaxConnections = Places });
+        var made = await node.SendAsync("PUT", "/v1/tokens/slow", """{"role":"read"}""", Admin);
+        var token = hasToken ? $"Authorization: Bearer {made.Json.GetProperty("token").GetString()}\r\n" : "";
+        var request = $"POST {path} HTTP/1.1\r\nHost: {node.Self.Url.Authority}\r\n{token}"
+            + $"Content-Type: application/json\r\nContent-Length: 8000\r\n\r\n{new string(' ', 7000)}";
+        var pool = node.Services.Budgets.BusySockets;
+
+        for (var count = 0; count < Places - 4; count++)
+        {
+            _slow.Add(new TcpClient());
+            await _slow[^1].ConnectAsync(node.Self.Url.Host, node.Self.Url.Port, Cancellation);
+            await _slow[^1].GetStream().WriteAsync(Encoding.ASCII.GetBytes(request), Cancellation);
+        }
+
+        await Eventually.HoldsAsync("a request is rejected", () => pool.Rejected > 0);
+        Assert.InRange(pool.Used, 0, share);
+        Assert.Equal(201, (await node.PutAsync("a", "v", Admin)).Status);
+        Assert.Equal(200, (await node.GetAsync("/livez")).Status);
+
+        _slow.ForEach(client => client.Dispose());
+        await Eventually.HoldsAsync("all is back", () => pool.Used == 0);
+    }
+}
