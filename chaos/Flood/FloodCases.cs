@@ -93,6 +93,7 @@ internal static class FloodCases
         { Caller = FloodCaller.Anonymous },
         new("unfinished-bodies", 400, static (client, at) =>
             client.SendAsync(at, "PUT", "/v1/kv/a", Unfinished(_long))),
+        new("slow-requests", 4400, static (client, at) => client.StallAsync(at, "/v1/txn")),
         new("unfinished-heads", 3000, static (client, at) => client.IdleAsync(at, _unfinishedHead))
         { Caller = FloodCaller.Anonymous },
         new("unread-bodies", 800, static (client, at) =>

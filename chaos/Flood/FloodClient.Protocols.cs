@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Net.WebSockets;
+using System.Text;
 
 namespace RaftCluster.Chaos.Flood;
 
@@ -33,6 +34,34 @@ internal sealed partial class FloodClient
         using (response)
         {
             await FinishAsync(response!, reads: true);
+        }
+    }
+
+    /// <summary>Sends the head and half of a short body on an HTTP/1.1 connection of its own.</summary>
+    public async Task StallAsync(Attempt attempt, string target)
+    {
+        using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        await socket.ConnectAsync(IPAddress.Loopback, attempt.Node.Port, End);
+        var head = $"POST {target} HTTP/1.1\r\nHost: {attempt.Node.Authority}\r\nAuthorization: Bearer {token}\r\n"
+            + "Content-Type: application/json\r\nContent-Length: 8000\r\n\r\n";
+        var status = new byte["HTTP/1.1 503".Length];
+        try
+        {
+            _ = await socket.SendAsync(Encoding.ASCII.GetBytes(head + new string(' ', 4000)), End);
+            _ = await socket.ReceiveAsync(status, End);
+        }
+        catch (SocketException)
+        {
+            // The node may close a connection whose request it has not read yet.
+        }
+
+        if (status.AsSpan().EndsWith("503"u8))
+        {
+            CountOverload("overloaded");
+        }
+        else
+        {
+            Count(status.AsSpan().EndsWith("408"u8) ? "timed out" : "closed");
         }
     }
 

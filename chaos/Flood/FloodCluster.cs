@@ -14,7 +14,8 @@ internal sealed class FloodCluster(FloodOptions options, CancellationToken stop)
 
     private const long Memory = 512 << 20;
 
-    private static readonly string[] _fewFiles = ["/bin/sh", "-c", "ulimit -n 4096 && exec \"$@\"", "sh"];
+    /// <summary>Real clients run on other machines, so the nodes get the processors before the flood does.</summary>
+    private static readonly string[] _limits = ["/bin/sh", "-c", "ulimit -n 4096 && exec nice -n -10 \"$@\"", "sh"];
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(90);
 
     private readonly Dictionary<string, MemoryGroup> _groups = [];
@@ -46,12 +47,11 @@ internal sealed class FloodCluster(FloodOptions options, CancellationToken stop)
             _groups[member.Id] = MemoryGroup.Create($"flood-{member.Id}", Memory);
         }
 
-        string[] timeout = options.ElectionTimeout is { } stated ? ["--election-timeout", stated] : [];
         _nodes = await NodeGroup.CreateAsync(program, options.Folder, members, new NodeSetup
         {
             OwnDisks = false,
-            Options = ["--admin-token-file", tokens, "--webhook-allow", "127.0.0.1", .. timeout],
-            LauncherOf = id => [.. _groups[id].Launcher, .. _fewFiles],
+            Options = ["--admin-token-file", tokens, "--webhook-allow", "127.0.0.1", .. options.NodeOptions],
+            LauncherOf = id => [.. _groups[id].Launcher, .. _limits],
         });
         foreach (var node in Nodes)
         {

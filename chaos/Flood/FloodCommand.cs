@@ -14,10 +14,9 @@ internal static class FloodCommand
         var cases = new Option<string[]>("--case") { Description = "Runs only this case; may be repeated." };
         cases.AcceptOnlyFromAmong([.. FloodCases.All.Select(static one => one.Name)]);
         var isShort = new Option<bool>("--short") { Description = "Runs the cases only together." };
-        var timeout = new Option<string?>("--election-timeout")
-        {
-            Description = "The nodes' option of that name, for a machine with too few processors for nodes and flood.",
-        };
+        const string OfNodes = "The nodes' option of that name, for a machine with too few processors.";
+        var timeout = new Option<string?>("--election-timeout") { Description = OfNodes };
+        var wait = new Option<string?>("--wait") { Description = OfNodes };
         var folder = new Option<string?>("--folder")
         {
             Description = "Gets a new folder for the run, which stays unless all was well.",
@@ -28,7 +27,7 @@ internal static class FloodCommand
         };
         var command = new Command("flood", "Floods three nodes of 512 MiB with all that a client can multiply.")
         {
-            cases, isShort, timeout, folder, program,
+            cases, isShort, timeout, wait, folder, program,
         };
         command.SetAction((parsed, stop) =>
         {
@@ -38,13 +37,16 @@ internal static class FloodCommand
                 new FloodOptions(
                     [.. FloodCases.All.Where(one => names.Length == 0 || names.Contains(one.Name))],
                     parsed.GetValue(isShort),
-                    parsed.GetValue(timeout),
+                    [.. PassOn(parsed, timeout), .. PassOn(parsed, wait)],
                     Path.Combine(root, $"raftcluster-chaos-flood-{Environment.ProcessId}"),
                     parsed.GetValue(program)),
                 stop);
         });
         return command;
     }
+
+    private static string[] PassOn(ParseResult parsed, Option<string?> option) =>
+        parsed.GetValue(option) is { } value ? [option.Name, value] : [];
 
     private static async Task<int> RunAsync(FloodOptions options, CancellationToken stop)
     {
@@ -102,8 +104,8 @@ internal static class FloodCommand
 /// <summary>What a flood was asked for.</summary>
 /// <param name="Cases">What is multiplied.</param>
 /// <param name="IsShort">Whether the cases run only together.</param>
-/// <param name="ElectionTimeout">The nodes' option; null for their default.</param>
+/// <param name="NodeOptions">More options for the nodes.</param>
 /// <param name="Folder">Where the nodes' data and output go.</param>
 /// <param name="Program">The node's program; null for this working copy's.</param>
 internal sealed record FloodOptions(
-    IReadOnlyList<FloodCase> Cases, bool IsShort, string? ElectionTimeout, string Folder, string? Program);
+    IReadOnlyList<FloodCase> Cases, bool IsShort, string[] NodeOptions, string Folder, string? Program);
