@@ -1,8 +1,11 @@
+using System.Text;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Leases;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Locks;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Api;
 
@@ -25,6 +28,32 @@ internal sealed class MemoryForWrites
 
     /// <summary>The memory for very long keys.</summary>
     public LongKeys LongKeys { get; } = new();
+
+    /// <summary>The memory for the guards of all locks.</summary>
+    public long MostForGuards { get; set; } = MemoryPlan.OfProcess.Guards;
+
+    /// <summary>Refuses new guards while those of all locks fill the memory that every node has for them.</summary>
+    /// <returns>Null when the request is taken.</returns>
+    public Problem? RefuseGuards(IStateMachine store, Operation.AcquireLock acquire)
+    {
+        if (acquire.Guards.IsEmpty || store.MemoryOfGuards < MostForGuards)
+        {
+            return null;
+        }
+
+        using var rows = store.Read();
+        var row = rows.Get(SystemTables.Locks, Encoding.UTF8.GetBytes(acquire.Name), rows.Position.Revision);
+        if (row is { } found && !acquire.Guards.Except(LockRow.Read(found.Value.Span).Guards).Any())
+        {
+            return null;
+        }
+
+        return new Problem(
+            ProblemCode.TooLarge,
+            $"the guards of all locks take more than {ByteSize.Show(MostForGuards)} of memory; nothing was done: "
+            + "release locks with guard=drop, or give the nodes more memory",
+            "guard");
+    }
 
     /// <summary>
     /// Refuses a write that removes too many keys in one revision, now or at the end of a lease, and a write of very

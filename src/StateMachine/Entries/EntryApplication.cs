@@ -65,6 +65,9 @@ internal sealed partial class EntryApplication
     /// <summary>Whether any table is written at one site alone.</summary>
     public bool HasHomes => _shared.HasHomes;
 
+    /// <inheritdoc cref="IStateMachine.MemoryOfGuards"/>
+    public long MemoryOfGuards => _guards.Memory;
+
     /// <summary>How many conflicts the rows of shared tables have.</summary>
     public ConflictCounts Conflicts => _shared.Conflicts;
 

@@ -102,6 +102,9 @@ public interface IStateMachine : IDisposable
     /// <summary>The memory that its files' indexes, filters and bounds take beside the cache. Not cheap.</summary>
     long MemoryOfFiles => 0;
 
+    /// <summary>The memory that the guards of all locks take. Safe from any thread.</summary>
+    long MemoryOfGuards => 0;
+
     /// <summary>What it has to say of itself to who measures. Safe from any thread.</summary>
     StoreFigures Figures => StoreFigures.None;
 

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Diagnostics.CodeAnalysis;
 using System.IO.Hashing;
 using System.Text;
@@ -11,14 +12,21 @@ namespace RaftCluster.StateMachine.Locks;
 /// </summary>
 internal sealed class Guards
 {
-    private readonly Dictionary<string, LockRow> _locks = [];
+    /// <summary>The objects around one guard.</summary>
+    private const int BytesOfGuard = 320;
+
+    private readonly Dictionary<string, ImmutableArray<Guard>> _locks = [];
     private readonly Dictionary<byte[], Guarded> _tables = new(Bytes.Comparer);
     private readonly Dictionary<byte[], Guarded>.AlternateLookup<ReadOnlySpan<byte>> _tableOf;
+    private long _memory;
 
     public Guards() => _tableOf = _tables.GetAlternateLookup<ReadOnlySpan<byte>>();
 
     /// <summary>Whether there are any.</summary>
     public bool Any => _tables.Count > 0;
+
+    /// <summary>About how many bytes they take. Safe from any thread.</summary>
+    public long Memory => Volatile.Read(ref _memory);
 
     /// <summary>Follows a lock's row: every one when a store is opened, later each that a transaction changed.</summary>
     /// <param name="name">The lock's name.</param>
@@ -27,18 +35,20 @@ internal sealed class Guards
     {
         if (_locks.Remove(name, out var before))
         {
-            foreach (var guard in before.Guards)
+            foreach (var guard in before)
             {
                 Remove(name, guard);
+                Interlocked.Add(ref _memory, -MemoryOf(name, guard));
             }
         }
 
         if (!value.IsEmpty && LockRow.Read(value) is { Guards.IsEmpty: false } now)
         {
-            _locks.Add(name, now);
+            _locks.Add(name, now.Guards);
             foreach (var guard in now.Guards)
             {
                 Add(name, guard);
+                Interlocked.Add(ref _memory, MemoryOf(name, guard));
             }
         }
     }
@@ -99,6 +109,11 @@ internal sealed class Guards
 
         return first;
     }
+
+    /// <summary>Texts are kept in UTF-16, and the prefix in UTF-8 too.</summary>
+    private static long MemoryOf(string name, Guard guard) =>
+        BytesOfGuard + (2 * (name.Length + guard.Table.Length + guard.Prefix.Length))
+        + Encoding.UTF8.GetByteCount(guard.Prefix);
 
     private static bool Meet(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, ReadOnlySpan<byte> prefix) =>
         (end.IsEmpty || prefix.SequenceCompareTo(end) < 0)

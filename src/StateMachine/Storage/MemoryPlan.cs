@@ -33,6 +33,9 @@ public sealed record MemoryPlan(long Heap)
     /// <summary>Proposing, replicating and applying entries. No request can reserve any of it.</summary>
     public long Consensus => Math.Min(Heap / 4, 1024 * MiB);
 
+    /// <summary>The guards of all locks, which are part of what applying entries takes.</summary>
+    public long Guards => Heap / 16;
+
     /// <summary>
     /// What is left for all that clients can multiply. It is at most half of the heap, because the garbage collector
     /// needs free space in proportion to the live objects.

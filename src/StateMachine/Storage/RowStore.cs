@@ -216,6 +216,9 @@ public sealed partial class RowStore : IStateMachine
     public long MemoryOfFiles => OnDatabase(static database => database.MemoryOfFiles());
 
     /// <inheritdoc/>
+    public long MemoryOfGuards => Volatile.Read(ref _generation).Application.MemoryOfGuards;
+
+    /// <inheritdoc/>
     public StoreFigures Figures =>
         OnDatabase(static database => database.Figures()) with { UnsettledRanges = _generation.Cleared.Count };
 

@@ -55,6 +55,24 @@ public sealed class LockTests
     }
 
     [Fact]
+    public async Task New_guards_are_refused_while_the_others_fill_their_memory()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        node.Services.MemoryForWrites.MostForGuards = 1;
+        async Task<int> AcquireWithAsync(string name, string guard) =>
+            (await node.SendAsync("PUT", $"/v1/locks/{name}?owner=x&ttl=1h{guard}")).Status;
+
+        Assert.Equal(200, await AcquireWithAsync("a", "&guard=a/"));
+        Assert.Equal(413, await AcquireWithAsync("b", "&guard=b/"));
+        Assert.Equal(200, await AcquireWithAsync("a", "&guard=a/"));
+        Assert.Equal(200, await AcquireWithAsync("c", ""));
+
+        Assert.Equal(200, (await node.SendAsync("DELETE", "/v1/locks/a?force=true&guard=drop")).Status);
+        Assert.Equal(0, node.Store.MemoryOfGuards);
+        Assert.Equal(200, await AcquireWithAsync("b", "&guard=b/"));
+    }
+
+    [Fact]
     public async Task One_holds_a_lock_and_everybody_else_is_told_who()
     {
         await using var node = await TestNode.LeaderAsync();

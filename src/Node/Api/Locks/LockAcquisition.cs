@@ -52,7 +52,9 @@ internal sealed class LockAcquisition : Write, IDisposable
     public override Plan Prepare(RequestContext request)
     {
         _seen = Node.Store.Applied.Revision;
-        return Plan.Propose(EntryCodec.EncodeTransaction(Transaction.Of(_acquire)));
+        return Node.MemoryForWrites.RefuseGuards(Node.Store, _acquire) is { } full
+            ? Plan.Refuse(full)
+            : Plan.Propose(EntryCodec.EncodeTransaction(Transaction.Of(_acquire)));
     }
 
     /// <inheritdoc/>

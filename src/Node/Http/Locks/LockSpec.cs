@@ -115,7 +115,7 @@ internal static class LockSpec
             .. RequestHeaders.OfWrites,
         ],
         Responses = [new(200, "The owner holds the lock.", Body.Json(_lockHeld), Replayed)],
-        Problems = [Held, Conflict, DiskFull],
+        Problems = [Held, Conflict, TooLarge, DiskFull],
     };
 
     public static EndpointSpec Release() => new("releaseLock", "Gives a lock back, and to the first that waits; its lease ends.")
