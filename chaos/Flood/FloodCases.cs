@@ -119,7 +119,7 @@ internal static class FloodCases
 
     private static FloodCase[] OfGrpc() =>
     [
-        Grpc("health-watches", "/grpc.health.v1.Health/Watch", 2000, static _ => Unary(Field(1, new byte[100_000])))
+        Grpc("health-watches", "/grpc.health.v1.Health/Watch", 2000, static _ => Unary(Field(1, new byte[60_000])))
             with { Caller = FloodCaller.Anonymous },
         Grpc("unfinished-calls", Etcd + "KV/Put", 2 * Streams, static _ => Streaming()),
         Grpc("keep-alives", Etcd + "Lease/LeaseKeepAlive", Streams, static _ => Streaming()),

@@ -14,6 +14,7 @@ namespace RaftCluster.Node.Etcd;
 internal sealed class EtcdServer(Http.HttpServices api)
 {
     private const string GrpcRoot = "/etcdserverpb.";
+    private const int LongestWithoutToken = 64 << 10;
 
     private static readonly string[] _jsonRoots = ["/v3/", "/v3beta/", "/v3alpha/"];
 
@@ -41,9 +42,16 @@ internal sealed class EtcdServer(Http.HttpServices api)
     private static string? JsonMethodOf(string path) =>
         Array.Find(_jsonRoots, root => path.StartsWith(root, StringComparison.Ordinal)) is { } root ? path[root.Length..] : null;
 
+    /// <summary>
+    /// A method that needs no token takes only short messages. Otherwise anybody could keep the node unpacking and
+    /// parsing megabytes.
+    /// </summary>
+    private int LongestFor(EtcdMethod? method) => method is { IsOpen: true } ? LongestWithoutToken : _longest;
+
     private async ValueTask AnswerGrpcAsync(Call call, string path)
     {
-        var stream = new GrpcStream(call.Http, api.Bodies, _longest) { Call = call };
+        var method = _methods.Grpc.GetValueOrDefault(path);
+        var stream = new GrpcStream(call.Http, api.Bodies, LongestFor(method)) { Call = call };
         stream.Begin();
         if (!HttpProtocol.IsHttp2(call.Request.Protocol))
         {
@@ -53,7 +61,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
             return;
         }
 
-        if (!_methods.Grpc.TryGetValue(path, out var method))
+        if (method is null)
         {
             var isKnown = path.StartsWith(GrpcRoot, StringComparison.Ordinal);
             call.Etcd = (EtcdMethod.Unknown, StatusCode.Unimplemented);
@@ -80,7 +88,10 @@ internal sealed class EtcdServer(Http.HttpServices api)
             return;
         }
 
-        var stream = new JsonStream(call.Http, api.Bodies, method?.IsStream == true, _longest) { Call = call };
+        var stream = new JsonStream(call.Http, api.Bodies, method?.IsStream == true, LongestFor(method))
+        {
+            Call = call,
+        };
         if (method is null || !HttpMethods.IsPost(call.Method))
         {
             var code = method is null ? StatusCode.NotFound : StatusCode.Unimplemented;
@@ -109,7 +120,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
             return;
         }
 
-        await using var stream = await SocketStream.AcceptAsync(call, _longest / 3 * 4);
+        await using var stream = await SocketStream.AcceptAsync(call, LongestFor(method) / 3 * 4);
         var status = EtcdStatus.Ok;
         try
         {

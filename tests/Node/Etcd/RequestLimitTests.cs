@@ -70,6 +70,8 @@ public sealed class RequestLimitTests
         Assert.Equal(5000, (await client.CallAsync<RangeResponse>("KV/Range", Range("a"))).Kvs[0].Value.Length);
         Assert.Equal(StatusCode.ResourceExhausted,
             (await client.SendAsync("KV/Put", Compressed(new byte[3 << 20]))).Status.Code);
+        Assert.Equal(StatusCode.ResourceExhausted,
+            (await client.SendAsync("Auth/Authenticate", Compressed(new byte[100_000]))).Status.Code);
         Assert.Equal(StatusCode.Internal, (await client.SendAsync("KV/Put", [1, 0, 0, 0, 3, 1, 2, 3])).Status.Code);
     }
 
