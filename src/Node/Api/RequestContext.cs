@@ -27,7 +27,7 @@ internal abstract class RequestContext
     /// <summary>A lease that the caller was found to be allowed; 0 for none. Finding that out may read all of the lease's rows.</summary>
     public long AllowedLease { get; set; }
 
-    /// <summary>The <see cref="TransactionWork"/> of its write, if that was measured.</summary>
+    /// <summary>The <see cref="TransactionWork"/> of its write in bytes to commit, if that was measured.</summary>
     public long Work { get; set; }
 
     /// <summary>Whether its token would let it in now. A request that has waited asks before it is given anything.</summary>

@@ -9,6 +9,9 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal static class WorkForWrites
 {
+    /// <summary>Walking a row takes about as long as committing so many bytes.</summary>
+    private const int BytesPerRow = 16;
+
     private static readonly Problem _tooMuch = new(
         ProblemCode.TooLarge,
         "the comparisons, ranges and repeated changes of this write would go through more than 1,000,000 rows "
@@ -51,7 +54,7 @@ internal static class WorkForWrites
         }
 
         await pace.EndAsync();
-        request.Work = work.Total;
+        request.Work = (work.Total * BytesPerRow) + work.RewrittenBytes;
         return problem;
     }
 

@@ -17,9 +17,6 @@ internal sealed class WriteTurns
     /// <summary>A token's writes above this cost have a lane of their own, so that its other ones pass them.</summary>
     private const int Large = 128 << 10;
 
-    /// <summary>Walking a row takes about as long as committing so many bytes.</summary>
-    private const int BytesPerRow = 16;
-
     private static readonly TimeSpan _maximumWaitForVoters = TimeSpan.FromMilliseconds(500);
 
     private readonly FairQueue<(string? Token, bool IsLarge)> _queue = new(Capacity);
@@ -86,7 +83,7 @@ internal sealed class WriteTurns
         return await proposing;
     }
 
-    private static long CostOf(RequestContext request, long bytes) => bytes + (request.Work * BytesPerRow);
+    private static long CostOf(RequestContext request, long bytes) => bytes + request.Work;
 
     /// <summary>Keeps a part of the time for the commit: a write that is rejected tells more than one that times out.</summary>
     private async ValueTask<bool> EnterAsync(RequestContext request, long cost, Deadline deadline)

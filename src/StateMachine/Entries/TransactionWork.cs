@@ -35,6 +35,9 @@ public sealed class TransactionWork(IRowReader rows)
     /// </summary>
     public long Limited { get; private set; }
 
+    /// <summary>The length of the rows that are changed in part. Every node stores each of them whole again.</summary>
+    public long RewrittenBytes => _visited.Values.Where(static row => row.IsChanged).Sum(static row => row.Length ?? 0);
+
     /// <summary>Whether a transaction walks a range, so that only the newest rows tell its work.</summary>
     public static bool WalksRanges(Transaction transaction) =>
         WalksRanges(transaction.If, transaction.Then, transaction.Else);
@@ -85,10 +88,10 @@ public sealed class TransactionWork(IRowReader rows)
         Operation.Choose choose => Add(choose.If, choose.Then, choose.Else),
         Operation.Range range => Read(range),
         Operation.DeleteRange delete => Delete(delete),
-        Operation.Patch patch => Visit(patch.Table, patch.Key, isParsed: true, patch.Value.Length),
-        Operation.Add add => Visit(add.Table, add.Key, isParsed: true, growth: 0),
-        Operation.Append append => Visit(append.Table, append.Key, isParsed: false, append.Value.Length),
-        Operation.Rewrite rewrite => Visit(rewrite.Table, rewrite.Key, isParsed: false, growth: 0),
+        Operation.Patch patch => Change(patch.Table, patch.Key, isParsed: true, patch.Value.Length),
+        Operation.Add add => Change(add.Table, add.Key, isParsed: true, growth: 0),
+        Operation.Append append => Change(append.Table, append.Key, isParsed: false, append.Value.Length),
+        Operation.Rewrite rewrite => Change(rewrite.Table, rewrite.Key, isParsed: false, growth: 0),
         Operation.Put put => Put(put),
         _ => [],
     };
@@ -97,6 +100,12 @@ public sealed class TransactionWork(IRowReader rows)
     {
         Find(put.Table, put.Key).Length = put.Value.Length;
         return [];
+    }
+
+    private IEnumerable<bool> Change(string table, ReadOnlyMemory<byte> key, bool isParsed, int growth)
+    {
+        Find(table, key).IsChanged = true;
+        return Visit(table, key, isParsed, growth);
     }
 
     private IEnumerable<bool> Visit(string table, ReadOnlyMemory<byte> key, bool isParsed, int growth)
@@ -203,5 +212,7 @@ public sealed class TransactionWork(IRowReader rows)
         public long? Length { get; set; }
 
         public bool IsVisited { get; set; }
+
+        public bool IsChanged { get; set; }
     }
 }

@@ -88,6 +88,7 @@ public sealed class BoundedWorkTests
         var text = new string('x', 100_000);
         await node.DoAsync("PUT /v1/tables/t {}");
         await node.DoAsync($"PUT /v1/tables/t/rows/long {{'text':'{text}'}}");
+        await node.DoAsync($"PUT /v1/kv/log {text}");
         using var deadline = Deadline.Start(TimeSpan.FromMinutes(10), TimeProvider.System);
         var holding = services.WriteTurns.RunAsync(
             new OwnRequest(services), 16 << 20, () => slow.Task, () => false, deadline);
@@ -95,8 +96,9 @@ public sealed class BoundedWorkTests
             node.DoAsync($"PUT /v1/kv/a {text}"),
             node.DoAsync("PATCH /v1/tables/t/rows/long {'n':1}"),
             node.DoAsync("POST /v1/txn {'then':[{'op':'patch','table':'t','key':'long','value':{'n':2}}]}"),
+            node.DoAsync("POST /v1/txn {'then':[{'op':'append','key':'log','value':'x'}]}"),
             node.DoAsync($"POST /v1/batch {{'items':[{{'op':'put','key':'b','value':'{text}'}}]}}"));
-        await Eventually.HoldsAsync("the large writes wait", () => services.WriteTurns.Waiting == 4);
+        await Eventually.HoldsAsync("the large writes wait", () => services.WriteTurns.Waiting == 5);
 
         await node.DoAsync("PUT /v1/kv/small x");
 
