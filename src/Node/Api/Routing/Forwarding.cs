@@ -33,7 +33,10 @@ internal static class Forwarding
         RequestContext request, ReadOnlyMemory<byte> body, Deadline deadline, int tries, bool isRefusedHere, ForwardedProposal? proposal = null)
     {
         var node = request.Node;
-        if (tries > 0 && node.Health.Ending.IsCancellationRequested)
+
+        // A request that waits is not sent once its client is gone, so it would be tried until its deadline.
+        var isAbandoned = request.IsRepeatable && request.Aborted.IsCancellationRequested;
+        if (tries > 0 && (isAbandoned || node.Health.Ending.IsCancellationRequested))
         {
             return new Result.Refused(TooLate(request));
         }
