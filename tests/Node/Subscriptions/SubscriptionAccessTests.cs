@@ -6,6 +6,7 @@ using RaftCluster.Node.Security;
 using RaftCluster.Node.Subscriptions;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Http;
+using RaftCluster.Tests.Node.Security;
 using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.Node.Subscriptions;
@@ -44,6 +45,24 @@ public sealed class SubscriptionAccessTests : IDisposable
         await node.ExpectAsync(403, "PUT", One, """{"table":"kv","prefix":"app/"}""", app);
         await node.ExpectAsync(403, "DELETE", One, null, app);
         Assert.Equal("[]", (await node.ExpectAsync(200, "GET", "/v1/subscriptions", null, app)).Json.Text("items"));
+    }
+
+    [Theory]
+    [InlineData("kv/app/", 200)]
+    [InlineData("kv/other/", 403)]
+    public async Task Token_with_a_revoked_owners_name_needs_its_own_scopes(string scope, int status)
+    {
+        await using var node = await GuardedNode.StartAsync();
+        var old = await node.MakeTokenAsync("app", "{'role':'read','on':['kv/app/']}");
+        await node.DoAsync($"PUT {One} {{'table':'kv','prefix':'app/'}}", old);
+        await node.DoAsync("DELETE /v1/tokens/app");
+
+        var next = await node.MakeTokenAsync("app", $"{{'role':'read','on':['{scope}']}}");
+
+        foreach (var request in (string[])[$"GET {One}", $"GET {One}/dead", $"POST {One}/take", $"DELETE {One}"])
+        {
+            Assert.Equal((request, status), (request, (await node.SendAsync(request, next)).Status));
+        }
     }
 
     [Fact]
