@@ -1,7 +1,6 @@
 using System.Text;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Leases;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Locks;
@@ -20,6 +19,9 @@ internal sealed class MemoryForWrites
     // A removal is large when it takes more than this part of the budget. So a batch of small ones fits into it.
     private const int SmallRemovals = BatchWrite.MaximumItems;
 
+    // What the leader's book of leases holds for each.
+    private const int BytesOfLease = 128;
+
     private readonly SemaphoreSlim _turn = new(1);
     private readonly LeaseMemory _leases = new();
 
@@ -31,6 +33,33 @@ internal sealed class MemoryForWrites
 
     /// <summary>The memory for the guards of all locks.</summary>
     public long MostForGuards { get; set; } = MemoryPlan.OfProcess.Guards;
+
+    /// <summary>How many leases fit into the memory that a leader has for them.</summary>
+    public long MostLeases { get; set; } = MemoryPlan.OfProcess.Leases / BytesOfLease;
+
+    /// <summary>
+    /// Refuses a new lease while the others fill their memory. A lease does not name its token, so the last quarter is
+    /// kept for the tokens that have no limits.
+    /// </summary>
+    /// <param name="request">The request.</param>
+    /// <param name="lockName">The lock that it is for, if any. One that exists can still be renewed and taken.</param>
+    /// <returns>Null when the request is taken.</returns>
+    public Problem? RefuseLease(RequestContext request, string? lockName = null)
+    {
+        var most = request.Caller is { IsLimited: true } ? MostLeases - (MostLeases / 4) : MostLeases;
+        using var rows = request.Node.Store.Read();
+        if (rows.SizeOf(SystemTables.Leases).Rows < most
+            || (lockName is not null
+                && rows.Get(SystemTables.Locks, Encoding.UTF8.GetBytes(lockName), rows.Position.Revision) is not null))
+        {
+            return null;
+        }
+
+        return new Problem(
+            ProblemCode.TooLarge,
+            "the cluster has as many leases as its memory allows; nothing was done: "
+            + "end leases that are not needed, or give the nodes more memory");
+    }
 
     /// <summary>Refuses new guards while those of all locks fill the memory that every node has for them.</summary>
     /// <returns>Null when the request is taken.</returns>
@@ -74,17 +103,11 @@ internal sealed class MemoryForWrites
                 + "nothing was done: delete a smaller range at a time, or put further rows on another lease");
     }
 
-    /// <summary>Does as <see cref="Refuse"/> among the long reads, since it walks the ranges that are removed.</summary>
-    public async ValueTask<Problem?> RefuseRemovalAsync(
-        NodeServices node, ReadOnlyMemory<byte> transaction, CancellationToken cancellation)
+    /// <summary>Does as <see cref="Refuse"/> and <see cref="IsLarge"/> for a write that may remove many rows.</summary>
+    public Examined ExamineRemoval(NodeServices node, Plan plan)
     {
-        var pace = new Pace(node.LongReads);
-        await pace.GoOnAsync(CancellationToken.None);
-        var problem = cancellation.IsCancellationRequested
-            ? WorkForWrites.Busy
-            : Refuse(node, transaction.Span, mayRemove: true);
-        await pace.EndAsync();
-        return problem;
+        var full = Refuse(node, plan.Transaction.Span, mayRemove: true);
+        return new Examined(plan, full, full is null && IsLarge(node.Store, plan.Transaction.Span));
     }
 
     /// <summary>

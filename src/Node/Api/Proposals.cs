@@ -45,8 +45,11 @@ internal static class Proposals
                 }
             }
 
-            var plan = request.RefusalUnlessKnown is { } elsewhere ? Plan.Refuse(elsewhere) : change.Prepare(request);
-            if (plan.Refusal is { } refusal)
+            // Held items of a batch keep their order, so none of them waits for a turn.
+            var (plan, full, isLarge) = change.RemovesMany && !held
+                ? await ExamineRemovalAsync(request, change, deadline)
+                : Examine(request, change, held);
+            if (full is null && plan.Refusal is { } refusal)
             {
                 if (isCurrent)
                 {
@@ -62,13 +65,9 @@ internal static class Proposals
                 continue;
             }
 
-            var (transaction, mayRemove) = (plan.Transaction, change.RemovesMany || change.PutsOnLease);
-            Problem? full = null;
+            var transaction = plan.Transaction;
             if (!change.FreesHistory)
             {
-                full = change.RemovesMany && !held
-                    ? await node.MemoryForWrites.RefuseRemovalAsync(node, transaction, deadline.Token)
-                    : node.MemoryForWrites.Refuse(node, transaction.Span, mayRemove);
                 full ??= RoomForWrites.Refuse(node, transaction.Span);
             }
 
@@ -78,9 +77,7 @@ internal static class Proposals
                 return (key is null ? null : await CatchUpAsync(request, key, deadline)) ?? new Decision(null, full);
             }
 
-            // Held items of a batch keep their order, so none of them waits for a turn.
-            var proposal = !held && change.RemovesMany
-                && node.MemoryForWrites.IsLarge(node.Store, transaction.Span)
+            var proposal = isLarge
                 ? await node.MemoryForWrites.ProposeInTurnAsync(node, transaction, key, options, deadline.Token)
                 : await ProposeAsync(request, change, Frame(key, options, transaction), held, deadline);
             if (proposal is Proposal.TooNew && change.TryOlder())
@@ -141,6 +138,26 @@ internal static class Proposals
         return deadline.IsOver
             ? new Decision(null, new Problem(ProblemCode.NoLeader, "no leader could be confirmed in time; nothing was done") { Retryable = true })
             : new Decision(new Proposal.NotLeader(), null);
+    }
+
+    private static ValueTask<Examined> ExamineRemovalAsync(RequestContext request, Change change, Deadline deadline) =>
+        WorkForWrites.ExamineRemovalAsync(request, () => Examine(request, change, held: false), deadline);
+
+    private static Examined Examine(RequestContext request, Change change, bool held)
+    {
+        var (node, memory) = (request.Node, request.Node.MemoryForWrites);
+        var plan = request.RefusalUnlessKnown is { } elsewhere ? Plan.Refuse(elsewhere) : change.Prepare(request);
+        if (plan.Refusal is not null)
+        {
+            return new Examined(plan, null, IsLarge: false);
+        }
+
+        var transaction = plan.Transaction.Span;
+        var full = change.FreesHistory
+            ? null
+            : memory.Refuse(node, transaction, mayRemove: change.RemovesMany || change.PutsOnLease);
+        return new Examined(
+            plan, full, full is null && !held && change.RemovesMany && memory.IsLarge(node.Store, transaction));
     }
 
     /// <summary>A batch has taken one turn for all its items.</summary>

@@ -1,5 +1,6 @@
 using RaftCluster.Node.Consistency;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Api;
 
@@ -15,8 +16,8 @@ internal static class WorkForWrites
     private static readonly Problem _tooMuch = new(
         ProblemCode.TooLarge,
         "the comparisons, ranges and repeated changes of this write would go through more than 1,000,000 rows "
-        + "together, where a long row counts as several; nothing was done: use fewer or smaller ranges, or "
-        + "several requests");
+        + "together, where a long row counts as several and rows that were just deleted count too; nothing was done: "
+        + "use fewer or smaller ranges, or several requests");
 
     /// <summary>The checks of a write did not get their turn in time.</summary>
     public static Problem Busy { get; } = new(
@@ -38,8 +39,14 @@ internal static class WorkForWrites
         using var rows = request.Node.Store.Read();
         var work = new TransactionWork(rows);
         var pace = new Pace(request.Node.LongReads);
+        if (transactions.Any(TransactionWork.WalksRanges))
+        {
+            // Even the first step of a walk can pass any number of tombstones.
+            await pace.GoOnAsync(request.Aborted);
+        }
+
         Problem? problem = null;
-        foreach (var _ in transactions.SelectMany(work.Add))
+        foreach (var _ in transactions.SelectMany(work.Add).Prepend(true))
         {
             if (work.Limited > TransactionWork.Maximum || deadline.IsOver)
             {
@@ -58,7 +65,23 @@ internal static class WorkForWrites
         return problem;
     }
 
-    /// <summary>The same for transactions as clients state them. One that can't be bound is refused later.</summary>
+    /// <summary>
+    /// Examines a write that may remove many rows in a turn among the long reads. What that walks, applying walks
+    /// again, so it is noted as the request's work.
+    /// </summary>
+    public static async ValueTask<Examined> ExamineRemovalAsync(
+        RequestContext request, Func<Examined> examine, Deadline deadline)
+    {
+        var pace = new Pace(request.Node.LongReads);
+        await pace.GoOnAsync(CancellationToken.None);
+        var before = WalkedKeys.All;
+        var examined = deadline.IsOver ? new Examined(default, Busy, IsLarge: false) : examine();
+        request.Work = Math.Max(request.Work, (WalkedKeys.All - before) * BytesPerRow);
+        await pace.EndAsync();
+        return examined;
+    }
+
+    /// <summary>Checks transactions as clients state them. One that can't be bound is refused later.</summary>
     public static ValueTask<Problem?> CheckInputsAsync(
         RequestContext request, IReadOnlyList<TransactionInput> inputs, Deadline deadline)
     {

@@ -1,11 +1,13 @@
 using System.Collections.Immutable;
 using System.Text;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.StateMachine;
 
 /// <summary>
 /// Estimates how long every node will work when it applies some transactions, before they are proposed. The unit is one
-/// short row of a walk, about a microsecond; a long row counts by its length. Both branches count.
+/// short row of a walk, about a microsecond; a long row counts by its length, and a tombstone as a short
+/// one. Both branches count.
 /// </summary>
 /// <param name="rows">The rows as they are now.</param>
 public sealed class TransactionWork(IRowReader rows)
@@ -19,19 +21,24 @@ public sealed class TransactionWork(IRowReader rows)
     /// <summary>Parsing or rewriting a long row is slow already once, and many requests share an entry.</summary>
     private const int SlowVisit = FewVisits + 1;
 
+    /// <summary>A removal of so many rows has a turn to itself, so counting further would change nothing.</summary>
+    private const int MostOfRemoval = 1 << 17;
+
+    private const int RowsPerStep = 1024;
     private const int BytesPerUnit = 2048;
     private const int ParsedBytesPerUnit = 256;
 
     private readonly Dictionary<(string Table, string Key), VisitedRow> _visited = [];
     private readonly Dictionary<(string Table, string Start, string End), long> _walked = [];
     private readonly List<Operation.DeleteRange> _deletes = [];
+    private long _mostTombstones;
 
     /// <summary>All work so far.</summary>
     public long Total { get; private set; }
 
     /// <summary>
     /// The work that a short request can multiply. It lacks the first visit of each row that is named, and the first
-    /// removal of each range, which other limits bound.
+    /// removal of each range, which other limits bound, and the tombstones of one walk, which no caller can avoid.
     /// </summary>
     public long Limited { get; private set; }
 
@@ -124,7 +131,7 @@ public sealed class TransactionWork(IRowReader rows)
         var keys = new KeyRange(range.Start, range.End);
         var hasLimit = !IsDeletedBefore(range.Table, keys);
         yield return true;
-        if (hasLimit && range.CountOnly && rows.CountAtOnce(range.Table, keys, rows.Position.Revision) is not null)
+        if (hasLimit && range.CountOnly && IsCountedAtOnce(range.Table, keys))
         {
             yield break;
         }
@@ -147,7 +154,26 @@ public sealed class TransactionWork(IRowReader rows)
         var keys = new KeyRange(delete.Start, delete.End);
         var isRepeated = IsDeletedBefore(delete.Table, keys);
         _deletes.Add(delete);
-        return isRepeated ? WalkAll(delete.Table, keys) : [true];
+        return isRepeated ? WalkAll(delete.Table, keys) : WalkToRemove(delete.Table, keys);
+    }
+
+    private bool IsCountedAtOnce(string table, KeyRange keys)
+    {
+        var before = WalkedKeys.Tombstones;
+        var count = rows.CountAtOnce(table, keys, rows.Position.Revision);
+        CountTombstones(WalkedKeys.Tombstones - before, earlier: 0);
+        return count is not null;
+    }
+
+    private IEnumerable<bool> WalkToRemove(string table, KeyRange keys)
+    {
+        for (long count = RowsPerStep; count == RowsPerStep && Total < MostOfRemoval;)
+        {
+            var before = WalkedKeys.Tombstones;
+            count = rows.Count(table, ref keys, rows.Position.Revision, RowsPerStep);
+            Count(count + WalkedKeys.Tombstones - before, isLimited: false);
+            yield return true;
+        }
     }
 
     private bool IsDeletedBefore(string table, KeyRange keys) => _deletes.Exists(earlier =>
@@ -182,8 +208,22 @@ public sealed class TransactionWork(IRowReader rows)
             yield break;
         }
 
-        foreach (var row in rows.Range(table, keys, rows.Position.Revision, descending))
+        using var walk = rows.Range(table, keys, rows.Position.Revision, descending).GetEnumerator();
+        var tombstones = 0L;
+        while (true)
         {
+            // The caller may change its thread between two steps.
+            var before = WalkedKeys.Tombstones;
+            var stands = walk.MoveNext();
+            var passed = WalkedKeys.Tombstones - before;
+            CountTombstones(passed, tombstones);
+            tombstones += passed;
+            if (!stands)
+            {
+                yield break;
+            }
+
+            var row = walk.Current;
             Count(1 + ((row.Key.Length + row.Value.Length) / BytesPerUnit), isLimited: true);
             yield return row;
         }
@@ -198,6 +238,15 @@ public sealed class TransactionWork(IRowReader rows)
         }
 
         return row;
+    }
+
+    /// <summary>Counts the tombstones of a step, after the earlier ones of the same walk.</summary>
+    private void CountTombstones(long passed, long earlier)
+    {
+        var free = Math.Max(0, earlier + passed - _mostTombstones);
+        _mostTombstones += free;
+        Count(free, isLimited: false);
+        Count(passed - free, isLimited: true);
     }
 
     private void Count(long work, bool isLimited)

@@ -36,6 +36,9 @@ public sealed record MemoryPlan(long Heap)
     /// <summary>The guards of all locks, which are part of what applying entries takes.</summary>
     public long Guards => Heap / 16;
 
+    /// <summary>When each lease ends, which only the leader keeps.</summary>
+    public long Leases => Heap / 8;
+
     /// <summary>
     /// What is left for all that clients can multiply. It is at most half of the heap, because the garbage collector
     /// needs free space in proportion to the live objects.

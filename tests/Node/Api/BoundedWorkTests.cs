@@ -57,6 +57,65 @@ public sealed class BoundedWorkTests
         await node.DoAsync($"POST /v1/{route} {{'{member}':[{Repeat(Patch, 10)}]}}");
     }
 
+    [Theory]
+    [InlineData("DELETE /v1/kv?prefix=app/")]
+    [InlineData("POST /v1/txn {'then':[{'op':'deleteRange','prefix':'app/'}]}")]
+    [InlineData("POST /v3/kv/deleterange {RANGE}")]
+    [InlineData("POST /v3/kv/txn {'success':[{'request_delete_range':{RANGE}}]}")]
+    [InlineData("POST /v3/kv/txn {'compare':[{RANGE}],'success':[{'request_put':{'key':'eA=='}}]}")]
+    public async Task Write_that_walks_tombstones_waits_for_a_turn(string request)
+    {
+        await using var node = await StartAsync();
+        var puts = Enumerable.Range(0, 900).Select(at => $"{{'op':'put','key':'app/{at}','value':'v'}}");
+        await node.DoAsync($"POST /v1/txn {{'then':[{string.Join(',', puts)}]}}");
+        await node.DoAsync("DELETE /v1/kv?prefix=app/");
+        var services = node.Node.Services;
+        var release = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
+        using var deadline = Deadline.Start(TimeSpan.FromMinutes(10), TimeProvider.System);
+        var holding = services.WriteTurns.RunAsync(
+            new OwnRequest(services), 16 << 20, () => release.Task, () => false, deadline);
+
+        var walking = node.DoAsync(request.Replace("RANGE", _range, StringComparison.Ordinal));
+
+        await Eventually.HoldsAsync("it waits", () => services.WriteTurns.Waiting == 1);
+        await node.DoAsync("DELETE /v1/kv?prefix=other/");
+        release.SetResult(true);
+        await holding;
+        await walking;
+    }
+
+    [Fact]
+    public async Task New_leases_are_refused_while_the_others_fill_their_memory()
+    {
+        await using var node = await StartAsync();
+        node.Node.Services.MemoryForWrites.MostLeases = 2;
+        await node.DoAsync("POST /v3/lease/grant {'TTL':3600,'ID':77}");
+        await node.DoAsync("PUT /v1/locks/a?owner=x&ttl=1h");
+
+        Assert.Equal(413, (await node.SendAsync("POST /v1/leases {'ttl':'1h'}")).Status);
+        Assert.Equal(413, (await node.SendAsync("PUT /v1/locks/b?owner=x&ttl=1h")).Status);
+        Assert.Equal(429, (await node.SendAsync("POST /v3/lease/grant {'TTL':3600}")).Status);
+        await node.DoAsync("PUT /v1/locks/a?owner=x&ttl=1h");
+
+        await node.DoAsync("POST /v3/lease/revoke {'ID':77}");
+        await node.DoAsync("POST /v1/leases {'ttl':'1h'}");
+    }
+
+    [Fact]
+    public async Task Limited_tokens_leave_the_last_quarter_of_leases_to_others()
+    {
+        await using var node = await StartAsync();
+        node.Node.Services.MemoryForWrites.MostLeases = 4;
+        var app = await node.MakeTokenAsync("app", "{'role':'write','on':['kv/app/']}");
+        for (var made = 0; made < 3; made++)
+        {
+            await node.GrantLeaseAsync(app);
+        }
+
+        Assert.Equal(413, (await node.SendAsync("POST /v1/leases {'ttl':'1h'}", app)).Status);
+        await node.GrantLeaseAsync();
+    }
+
     [Fact]
     public async Task Comparisons_that_only_read_end_with_their_client()
     {

@@ -12,7 +12,9 @@ internal sealed class LeaseGrant(Operation.GrantLease grant) : Write
 
     /// <inheritdoc/>
     public override Plan Prepare(RequestContext request) =>
-        Plan.Propose(EntryCodec.EncodeTransaction(Transaction.Of(_isOlder ? grant with { On = [] } : grant)));
+        request.Node.MemoryForWrites.RefuseLease(request) is { } full
+            ? Plan.Refuse(full)
+            : Plan.Propose(EntryCodec.EncodeTransaction(Transaction.Of(_isOlder ? grant with { On = [] } : grant)));
 
     /// <inheritdoc/>
     public override bool TryOlder() => !_isOlder && (_isOlder = true);

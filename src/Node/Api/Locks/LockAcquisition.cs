@@ -52,7 +52,8 @@ internal sealed class LockAcquisition : Write, IDisposable
     public override Plan Prepare(RequestContext request)
     {
         _seen = Node.Store.Applied.Revision;
-        return Node.MemoryForWrites.RefuseGuards(Node.Store, _acquire) is { } full
+        var memory = Node.MemoryForWrites;
+        return (memory.RefuseGuards(Node.Store, _acquire) ?? memory.RefuseLease(request, _acquire.Name)) is { } full
             ? Plan.Refuse(full)
             : Plan.Propose(EntryCodec.EncodeTransaction(Transaction.Of(_acquire)));
     }

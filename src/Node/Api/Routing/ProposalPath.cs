@@ -26,9 +26,9 @@ internal static class ProposalPath
         Func<RequestContext, Proposal?, Result?, T> conclude)
     {
         var node = request.Node;
-        var tooLarge = removesMany
-            ? await node.MemoryForWrites.RefuseRemovalAsync(node, transaction, deadline.Token)
-            : node.MemoryForWrites.Refuse(node, transaction.Span, mayRemove: true);
+        var (_, tooLarge, isLarge) = removesMany
+            ? await ExamineRemovalAsync(request, Plan.Propose(transaction), deadline)
+            : new Examined(default, node.MemoryForWrites.Refuse(node, transaction.Span, mayRemove: true), false);
         if (tooLarge is not null)
         {
             return conclude(request, null, new Result.Refused(tooLarge));
@@ -50,7 +50,7 @@ internal static class ProposalPath
                     return conclude(request, null, new Result.Refused(full));
                 }
 
-                var proposal = removesMany && node.MemoryForWrites.IsLarge(node.Store, transaction.Span)
+                var proposal = isLarge
                     ? await node.MemoryForWrites.ProposeInTurnAsync(
                         node, transaction, key: null, request.Options, deadline.Token)
                     : await node.WriteTurns.ProposeAsync(request, transaction, deadline);
@@ -68,6 +68,10 @@ internal static class ProposalPath
             }
         }
     }
+
+    private static ValueTask<Examined> ExamineRemovalAsync(RequestContext request, Plan plan, Deadline deadline) =>
+        WorkForWrites.ExamineRemovalAsync(
+            request, () => request.Node.MemoryForWrites.ExamineRemoval(request.Node, plan), deadline);
 
     /// <summary>A transaction that the leader proposes without its request.</summary>
     private sealed class ByItself(ReadOnlyMemory<byte>[]? transactions) : ForwardedProposal

@@ -41,6 +41,11 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
             return EtcdStatus.TooLongLease;
         }
 
+        if (api.MemoryForWrites.RefuseLease(call) is { } full)
+        {
+            return EtcdRefusals.Of(full);
+        }
+
         var ttl = Math.Max(request.TTL, EtcdLimits.ShortestLease);
         var grant = new Operation.GrantLease(ttl * 1000, Owner: null)
         {

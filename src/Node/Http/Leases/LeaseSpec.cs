@@ -57,7 +57,7 @@ internal static class LeaseSpec
             Required("ttl", Period, $"How long it lasts without a keep-alive: {CommonSpec.TtlRange}."),
             Optional("owner", Text, $"For people to read: up to {LeaseRecord.MaximumOwnerLength} bytes."))),
         Responses = [new(201, "The lease; its id is the revision that made it, plus an offset after a restore or a recovery.", Body.Json(_lease), Location, Replayed)],
-        Problems = [DiskFull],
+        Problems = [TooLarge, DiskFull],
     };
 
     public static EndpointSpec List() =>
