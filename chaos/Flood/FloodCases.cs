@@ -1,3 +1,5 @@
+using System.Buffers.Binary;
+using System.IO.Compression;
 using static RaftCluster.Chaos.Flood.FloodWire;
 
 namespace RaftCluster.Chaos.Flood;
@@ -45,6 +47,7 @@ internal static class FloodCases
 
     private static readonly byte[] _long = new byte[1_000_000];
     private static readonly byte[] _unfinishedHead = [.. "GET /"u8, .. Enumerable.Repeat((byte)'a', 200_000)];
+    private static readonly Lazy<byte[]> _compressed = new(static () => Compressed(new byte[3_000_000]));
     private static readonly Lazy<byte[]> _removals = new(static () => Removals(clients: 12_000));
 
     /// <summary>All cases.</summary>
@@ -136,6 +139,9 @@ internal static class FloodCases
         Grpc("wrong-passwords", Etcd + "Auth/Authenticate", 200,
             static _ => Unary([.. Field(1, "ann"), .. Field(2, "wrong")]))
             with { Caller = FloodCaller.Anonymous, Repeats = true, NeedsOverload = false },
+        new("compressed-calls", 400, static (client, at) =>
+            client.CallAsync(at, Etcd + "KV/Put", new ByteArrayContent(_compressed.Value), encoding: "gzip"))
+        { Repeats = true, NeedsOverload = false },
         Grpc("range-comparisons", Etcd + "KV/Txn", 24, static at => Unary(Comparisons(writes: at.Number % 4 < 2)))
             with { Repeats = true, NeedsOverload = false },
     ];
@@ -174,6 +180,21 @@ internal static class FloodCases
         return attempt.Number % 20 == 0
             ? client.EditAsync(attempt, name, updates)
             : client.EditAsync(attempt, name, [], reads: false);
+    }
+
+    /// <summary>A gRPC message in gzip, with its prefix.</summary>
+    private static byte[] Compressed(byte[] message)
+    {
+        using var stream = new MemoryStream();
+        stream.Write([1, 0, 0, 0, 0]);
+        using (var gzip = new GZipStream(stream, CompressionLevel.Optimal, leaveOpen: true))
+        {
+            gzip.Write(message);
+        }
+
+        var frame = stream.ToArray();
+        BinaryPrimitives.WriteInt32BigEndian(frame.AsSpan(1), frame.Length - 5);
+        return frame;
     }
 
     private static byte[] Watch(int number) => Field(1, Field(1, $"watched/{number}"));

@@ -75,10 +75,16 @@ internal sealed partial class FloodClient
     }
 
     /// <summary>Makes a gRPC call.</summary>
-    public async Task CallAsync(Attempt attempt, string method, HttpContent messages, bool reads = true)
+    public async Task CallAsync(
+        Attempt attempt, string method, HttpContent messages, bool reads = true, string? encoding = null)
     {
         messages.Headers.ContentType = new("application/grpc");
         using var request = NewRequest(attempt, "POST", method, messages);
+        if (encoding is not null)
+        {
+            request.Headers.Add("grpc-encoding", encoding);
+        }
+
         using var response = await _http.SendAsync(request, End);
         var status = response.Headers.Contains("grpc-status") ? response.Headers : null;
         if (status is null)

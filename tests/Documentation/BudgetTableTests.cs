@@ -14,6 +14,8 @@ public sealed class BudgetTableTests
     private static readonly Dictionary<string, (string What, string Beyond)> _pools = new()
     {
         ["connections"] = ("connections of clients, 24 KiB each", "idle ones are closed, then new ones"),
+        ["tls-handshakes"] = (
+            "TLS handshakes of clients, 192 KiB each", "they wait, and those older than 4 s are closed"),
         ["unread-input"] = (
             "long headers, and bodies that no request has read yet",
             "an HTTP/2 connection waits for its own requests; one of HTTP/1.1 is closed"),

@@ -30,6 +30,7 @@ internal sealed class NodeBudgets
         Plan = plan;
         Memory = new MemoryBudget("memory", plan.Requests);
         Connections = Pool("connections", parts: 8, heap / 8);
+        Handshakes = Pool("tls-handshakes", parts: 2, heap / 8);
         UnreadInput = Pool("unread-input", parts: 2, heap / 16);
         Requests = Pool("requests", parts: 6, heap / 6);
         Streams = Pool("streams", parts: 6, heap / 6);
@@ -67,6 +68,9 @@ internal sealed class NodeBudgets
 
     /// <summary>What the server holds for each connection of a client.</summary>
     public MemoryBudget Connections { get; }
+
+    /// <summary>The TLS handshakes of clients that are under way.</summary>
+    public MemoryBudget Handshakes { get; }
 
     /// <summary>What the server has received from clients, and no request has read yet.</summary>
     public MemoryBudget UnreadInput { get; }

@@ -42,6 +42,9 @@ internal sealed partial class ConnectionPlaces(string port, int most, TimeProvid
     /// <summary>The budget for the bytes that no request has read; null for none.</summary>
     public MemoryBudget? UnreadInput { get; init; }
 
+    /// <summary>The budget for TLS handshakes; null where the number of places bounds them.</summary>
+    public MemoryBudget? Handshakes { get; init; }
+
     /// <summary>Beyond so many connections, callers must share them. Below, requests take no lock for that.</summary>
     public long Crowd { get; init; } = long.MaxValue;
 

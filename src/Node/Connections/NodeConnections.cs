@@ -21,6 +21,7 @@ internal sealed class NodeConnections
         Http = new ConnectionPlaces("http", limits.Http, time, log)
         {
             Memory = Budgets.Connections,
+            Handshakes = Budgets.Handshakes,
             UnreadInput = Budgets.UnreadInput,
             Crowd = Math.Max(SmallestCrowd, Budgets.BusySockets.Maximum / 4),
         };

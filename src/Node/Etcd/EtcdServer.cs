@@ -20,6 +20,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
 
     private static readonly TimeSpan _longestTimer = TimeSpan.FromDays(40);
 
+    private readonly Decompressions _decompressions = new();
     private readonly EtcdMethods _methods = new(api);
     private readonly EtcdAccess _access = new(api);
     private readonly int _longest = api.Options.EtcdMaxRequest + GrpcFrames.Overhead;
@@ -51,7 +52,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
     private async ValueTask AnswerGrpcAsync(Call call, string path)
     {
         var method = _methods.Grpc.GetValueOrDefault(path);
-        var stream = new GrpcStream(call.Http, api.Bodies, LongestFor(method)) { Call = call };
+        var stream = new GrpcStream(call.Http, api.Bodies, _decompressions, LongestFor(method)) { Call = call };
         stream.Begin();
         if (!HttpProtocol.IsHttp2(call.Request.Protocol))
         {

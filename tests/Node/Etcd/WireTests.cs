@@ -103,7 +103,7 @@ public sealed class WireTests
         var read = new List<PutRequest>();
         while (true)
         {
-            var memory = new GrpcStream(new DefaultHttpContext(), _room, GrpcFrames.LongestMessage);
+            var memory = new GrpcStream(new DefaultHttpContext(), _room, new(), GrpcFrames.LongestMessage);
             var (message, fault) = await GrpcFrames.ReadAsync(
                 input, PutRequest.Parser, "", memory, CancellationToken.None);
             if (message is null)

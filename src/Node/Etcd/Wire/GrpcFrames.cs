@@ -16,6 +16,9 @@ internal interface IMessageMemory
 
     /// <summary>So many more bytes have left the stream.</summary>
     void CountConsumed(long bytes);
+
+    /// <summary>Runs the decompression of a message of so many bytes in the caller's turn.</summary>
+    ValueTask<T> DecompressInTurnAsync<T>(int length, Func<T> decompress, CancellationToken stop);
 }
 
 /// <summary>
@@ -65,7 +68,7 @@ internal static class GrpcFrames
 
                 if (buffer.Length >= PrefixLength + length)
                 {
-                    return Take(input, buffer, (int)length, parser, longest, memory);
+                    return await TakeAsync(input, buffer, (int)length, parser, longest, memory, stop);
                 }
 
                 input.AdvanceTo(buffer.Start, buffer.End);
@@ -169,7 +172,7 @@ internal static class GrpcFrames
                 var buffer = read.Buffer;
                 if (buffer.Length >= PrefixLength + length)
                 {
-                    return Take(input, buffer, length, parser, longest, memory);
+                    return await TakeAsync(input, buffer, length, parser, longest, memory, stop);
                 }
 
                 input.AdvanceTo(buffer.Start, buffer.End);
@@ -194,6 +197,32 @@ internal static class GrpcFrames
             ? new EtcdStatus(
                 StatusCode.ResourceExhausted, $"grpc: received message larger than max ({length} vs. {longest})")
         : null;
+
+    private static ValueTask<(T? Message, EtcdStatus? Fault)> TakeAsync<T>(
+        PipeReader input, ReadOnlySequence<byte> buffer, int length, MessageParser<T> parser, int longest,
+        IMessageMemory memory, CancellationToken stop)
+        where T : class, IMessage<T> =>
+        ReadPrefix(buffer).IsCompressed
+            ? TakeInTurnAsync(input, buffer, length, parser, longest, memory, stop)
+            : new(Take(input, buffer, length, parser, longest, memory));
+
+    private static async ValueTask<(T? Message, EtcdStatus? Fault)> TakeInTurnAsync<T>(
+        PipeReader input, ReadOnlySequence<byte> buffer, int length, MessageParser<T> parser, int longest,
+        IMessageMemory memory, CancellationToken stop)
+        where T : class, IMessage<T>
+    {
+        try
+        {
+            return await memory.DecompressInTurnAsync(
+                length, () => Take(input, buffer, length, parser, longest, memory), stop);
+        }
+        catch (OperationCanceledException)
+        {
+            // The server can't drain a body while a read of it is open.
+            input.AdvanceTo(buffer.Start);
+            throw;
+        }
+    }
 
     private static (T? Message, EtcdStatus? Fault) Take<T>(
         PipeReader input, in ReadOnlySequence<byte> buffer, int length, MessageParser<T> parser, int longest,

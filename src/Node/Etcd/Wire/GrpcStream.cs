@@ -14,8 +14,10 @@ namespace RaftCluster.Node.Etcd.Wire;
 /// <summary>A gRPC call over HTTP/2 (its protocol: grpc/grpc, doc/PROTOCOL-HTTP2.md).</summary>
 /// <param name="http">The request.</param>
 /// <param name="bodies">Has the budget for long messages.</param>
+/// <param name="decompressions">Has the turns for compressed messages.</param>
 /// <param name="longest">The longest message that is taken.</param>
-internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, int longest) : IEtcdStream, IMessageMemory
+internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, Decompressions decompressions, int longest)
+    : IEtcdStream, IMessageMemory
 {
     /// <summary>The media type of requests and answers; a request may add the messages' encoding behind a plus.</summary>
     public const string ContentType = "application/grpc";
@@ -101,6 +103,10 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, int long
         _consumed += bytes;
         BodyReceiver.ReportRead(http, _consumed);
     }
+
+    /// <inheritdoc/>
+    public ValueTask<T> DecompressInTurnAsync<T>(int length, Func<T> decompress, CancellationToken stop) =>
+        decompressions.RunAsync(Call?.BudgetOwner ?? http.Connection.Id, length, decompress, stop);
 
     /// <inheritdoc/>
     public async ValueTask EndReadingAsync(CancellationToken stop)

@@ -57,8 +57,13 @@ internal sealed class ApiListener : IDisposable
         void Secure(ListenOptions at)
         {
             at.Protocols = HttpProtocols.Http1AndHttp2;
+            if (places.Handshakes is { } pool)
+            {
+                at.Use(new Handshakes(pool, time).Before);
+            }
+
             BareServer.Protect(at, protection, isSecure: true);
-            at.Use(AuthorityReader.Before).Use(GatheredOutput.Before);
+            at.Use(Handshakes.After).Use(AuthorityReader.Before).Use(GatheredOutput.Before);
             at.Use(static next => MeteredInput.Before(next, isHttp2: false));
         }
 
