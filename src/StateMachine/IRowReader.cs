@@ -12,6 +12,12 @@ public interface IRowReader : IDisposable
     /// <summary>Revisions below this one can no longer be read (their history was compacted); at least 0.</summary>
     long OldestRevision { get; }
 
+    /// <summary>
+    /// How many marks of deleted keys this thread's reads have passed so far. The difference of two looks is a cost,
+    /// which differs between nodes: applying must never depend on it.
+    /// </summary>
+    long PassedTombstones => 0;
+
     /// <summary>Reads one row as it stood at a revision.</summary>
     /// <param name="table">The table's name.</param>
     /// <param name="key">The key.</param>

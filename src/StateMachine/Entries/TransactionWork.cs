@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Text;
-using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.StateMachine;
 
@@ -159,9 +158,9 @@ public sealed class TransactionWork(IRowReader rows)
 
     private bool IsCountedAtOnce(string table, KeyRange keys)
     {
-        var before = WalkedKeys.Tombstones;
+        var before = rows.PassedTombstones;
         var count = rows.CountAtOnce(table, keys, rows.Position.Revision);
-        CountTombstones(WalkedKeys.Tombstones - before, earlier: 0);
+        CountTombstones(rows.PassedTombstones - before, earlier: 0);
         return count is not null;
     }
 
@@ -169,9 +168,9 @@ public sealed class TransactionWork(IRowReader rows)
     {
         for (long count = RowsPerStep; count == RowsPerStep && Total < MostOfRemoval;)
         {
-            var before = WalkedKeys.Tombstones;
+            var before = rows.PassedTombstones;
             count = rows.Count(table, ref keys, rows.Position.Revision, RowsPerStep);
-            Count(count + WalkedKeys.Tombstones - before, isLimited: false);
+            Count(count + rows.PassedTombstones - before, isLimited: false);
             yield return true;
         }
     }
@@ -213,9 +212,9 @@ public sealed class TransactionWork(IRowReader rows)
         while (true)
         {
             // The caller may change its thread between two steps.
-            var before = WalkedKeys.Tombstones;
+            var before = rows.PassedTombstones;
             var stands = walk.MoveNext();
-            var passed = WalkedKeys.Tombstones - before;
+            var passed = rows.PassedTombstones - before;
             CountTombstones(passed, tombstones);
             tombstones += passed;
             if (!stands)

@@ -13,6 +13,8 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
 
     public long OldestRevision => view.Floor;
 
+    public long PassedTombstones => WalkedKeys.Tombstones;
+
     public Row? Get(string table, ReadOnlySpan<byte> key, long revision)
     {
         Check(revision);
