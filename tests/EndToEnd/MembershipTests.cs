@@ -124,6 +124,28 @@ public sealed class MembershipTests : ClusterTests
     }
 
     [Fact]
+    public async Task Node_that_is_being_rebuilt_asks_the_others_whether_it_is_removed()
+    {
+        await Cluster.JoinAsync(Cluster.Nodes[0], Options);
+        var gone = await Cluster.JoinAsync(Cluster.Nodes[0], Options);
+        await UntilAsync(members => members.Count(IsVoter) == 3, "three voters");
+        await RemoveAsync(gone, through: Cluster.Nodes[0]);
+        gone.StartWith("--rebuild");
+        Assert.Equal(ExitCode.Removed, await gone.EndAsync());
+
+        var member = $$"""{"id":"{{gone.Id}}","url":"{{gone.Settings.Url}}","peer":"{{gone.Settings.Peer}}"}""";
+        var client = Cluster.Nodes[0].Client;
+        await Eventually.HoldsAsync(
+            "it is added again",
+            ChangeBound,
+            async () => (await client.SendAsync(HttpMethod.Post, "/v1/members", member)).Status is 200 or 201);
+        gone.Start();
+
+        await gone.ReadyAsync();
+        await UntilAsync(members => members.Count(IsVoter) == 3, "three voters again");
+    }
+
+    [Fact]
     public async Task Removed_name_is_added_again_only_with_an_empty_folder()
     {
         await Cluster.JoinAsync(Cluster.Nodes[0], Options);

@@ -68,14 +68,26 @@ internal sealed class ConfigurationWatch(
     /// <remarks>A node that catches up may pass an old removal, after which it was added again.</remarks>
     public void LookForRemoval(long reached)
     {
-        if (reached < Volatile.Read(ref _leaderCommit))
+        var committed = callers.Committed;
+        if (_removed.Task.IsCompleted || committed.Configuration.Find(options.Self.Id) is not null)
         {
             return;
         }
 
-        if (!_removed.Task.IsCompleted && callers.Committed is var committed && committed.Configuration.Find(options.Self.Id) is null)
+        if (HasCaughtUp(reached, log.TermAt(reached), Volatile.Read(ref _leaderCommit), raft.Term))
         {
             _removed.TrySetResult(ExclusionMessages.RemovalOf(options.Self.Id, committed));
         }
     }
+
+    /// <summary>
+    /// Whether this node has all that the cluster has committed. A leader's commit index tells that only once it is at
+    /// an entry of the leader's own term: after a restart it may be as old as a snapshot.
+    /// </summary>
+    /// <param name="reached">This node's commit index.</param>
+    /// <param name="termOfReached">The term of that entry; null when the log no longer knows it.</param>
+    /// <param name="leaderCommit">The commit index that a leader has sent last.</param>
+    /// <param name="term">The current term.</param>
+    internal static bool HasCaughtUp(long reached, long? termOfReached, long leaderCommit, long term) =>
+        reached >= leaderCommit && termOfReached == term;
 }

@@ -12,7 +12,10 @@ internal static partial class StartChecks
     public static StartFault? MembershipFault(NodeStorage storage, NodeOptions options, DataFolder folder, ILogger log)
     {
         var (committed, newest) = (storage.Committed, storage.Newest.Configuration);
-        if (committed.Configuration.Find(options.Node) is null)
+
+        // A node that still catches up may be at an old removal, after which it was added again. The others tell it.
+        var hasCaughtUp = storage.RebuildReason is null && !storage.IsNew;
+        if (hasCaughtUp && committed.Configuration.Find(options.Node) is null)
         {
             return new StartFault(
                 ExitCode.Removed,

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Consensus.Voting;
 using RaftCluster.Tests.EndToEnd.Cluster;
@@ -79,6 +80,14 @@ public sealed class SetBackTests
         await cluster.StartAsync("n3");
         await ElectAsync(cluster, "n1");
     }
+
+    [Theory]
+    [InlineData(2815, 23, 2800, false)]
+    [InlineData(2815, 27, 3174, false)]
+    [InlineData(3174, 27, 3174, true)]
+    public void Removal_counts_only_at_a_commit_of_the_leaders_term(
+        long reached, long termOfReached, long leaderCommit, bool counts) =>
+        Assert.Equal(counts, ConfigurationWatch.HasCaughtUp(reached, termOfReached, leaderCommit, term: 27));
 
     [Fact]
     public async Task Emptied_voter_passes_its_old_removal_when_it_catches_up()
