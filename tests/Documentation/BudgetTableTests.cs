@@ -14,6 +14,7 @@ public sealed class BudgetTableTests
     private static readonly Dictionary<string, (string What, string Beyond)> _pools = new()
     {
         ["connections"] = ("connections of clients, 24 KiB each", "idle ones are closed, then new ones"),
+        ["busy-connections"] = ("the same for those in `busy-sockets`", "that pool rejects first"),
         ["tls-handshakes"] = (
             "TLS handshakes of clients, 192 KiB each", "they wait, and those older than 4 s are closed"),
         ["unread-input"] = (
@@ -34,7 +35,7 @@ public sealed class BudgetTableTests
         ["document-rooms"] = ("open documents", "the socket closes with 1013"),
         ["editor-messages"] = ("messages that editors have not read", "the socket closes"),
         ["client-sockets"] = ("HTTP/1.1 connections whose request stays open", "rejected"),
-        ["busy-sockets"] = ("connections with a short request, while over an eighth of all are open", "rejected"),
+        ["busy-sockets"] = ("connections with a short request, while the port is crowded", "rejected"),
         ["webhook-sockets"] = ("connections to the receivers of webhooks", "pushes wait"),
         ["forwarding-sockets"] = ("editors' sockets to the leader", "the socket closes with 1013"),
     };

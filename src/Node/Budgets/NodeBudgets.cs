@@ -9,9 +9,13 @@ internal sealed class NodeBudgets
     public const int ConnectionBytes = 24 << 10;
 
     private const long MiB = 1 << 20;
+    private const int SmallestCrowd = 16;
 
     /// <summary>The guarantees of memory are stated in so many parts of the root. About half are promised.</summary>
     private const int Parts = 128;
+
+    /// <summary>An application with one token may use nearly all sockets that stay open.</summary>
+    private const int NearlyAll = 63;
 
     /// <summary>Makes the budgets of a node with this process's memory and plenty of files.</summary>
     public NodeBudgets()
@@ -30,6 +34,7 @@ internal sealed class NodeBudgets
         Plan = plan;
         Memory = new MemoryBudget("memory", plan.Requests);
         Connections = Pool("connections", parts: 8, heap / 8);
+        BusyConnections = Pool("busy-connections", parts: 0, heap / 16);
         Handshakes = Pool("tls-handshakes", parts: 2, heap / 8);
         UnreadInput = Pool("unread-input", parts: 2, heap / 16);
         Requests = Pool("requests", parts: 6, heap / 6);
@@ -50,14 +55,16 @@ internal sealed class NodeBudgets
         // The other files are for the connections of peers, the log and the store.
         var outgoing = Math.Max(4, files / 8);
 
-        // A client with a short request must still be able to connect.
-        var held = clientConnections - (clientConnections / 16);
-        var busy = Math.Max(1, Math.Min(clientConnections, Connections.Maximum / ConnectionBytes) / 2);
-        Files = new MemoryBudget("files", held + busy + outgoing, BudgetUnit.Files);
-        ClientSockets = Files.AddPool("client-sockets", held, held);
-        BusySockets = Files.AddPool("busy-sockets", busy, busy);
-        WebhookSockets = Files.AddPool("webhook-sockets", outgoing / 4, outgoing);
-        ForwardingSockets = Files.AddPool("forwarding-sockets", outgoing / 4, outgoing);
+        // Both kinds of clients' sockets borrow from one part, so together they leave places for new connections.
+        var reserve = clientConnections / 32;
+        var held = clientConnections - (2 * reserve);
+        var busy = Math.Max(1, Math.Min(clientConnections / 2, BusyConnections.Maximum / ConnectionBytes));
+        Crowd = Math.Max(SmallestCrowd, Math.Min(reserve, Connections.Guaranteed / ConnectionBytes / 4));
+        Files = new MemoryBudget("files", held + outgoing, BudgetUnit.Files);
+        ClientSockets = Files.AddPool("client-sockets", reserve, held, NearlyAll);
+        BusySockets = Files.AddPool("busy-sockets", reserve, busy);
+        WebhookSockets = Files.AddPool("webhook-sockets", outgoing / 2, outgoing / 2);
+        ForwardingSockets = Files.AddPool("forwarding-sockets", outgoing / 2, outgoing / 2, NearlyAll);
     }
 
     /// <summary>How the heap is divided.</summary>
@@ -68,6 +75,12 @@ internal sealed class NodeBudgets
 
     /// <summary>What the server holds for each connection of a client.</summary>
     public MemoryBudget Connections { get; }
+
+    /// <summary>
+    /// The same for those in <see cref="BusySockets"/>, which bounds it. They can't be closed to make room, so they
+    /// must not use up <see cref="Connections"/>.
+    /// </summary>
+    public MemoryBudget BusyConnections { get; }
 
     /// <summary>The TLS handshakes of clients that are under way.</summary>
     public MemoryBudget Handshakes { get; }
@@ -116,6 +129,9 @@ internal sealed class NodeBudgets
 
     /// <summary>Messages that editors have not read yet.</summary>
     public MemoryBudget EditorMessages { get; }
+
+    /// <summary>Beyond so many connections of clients, busy ones count against their callers' shares.</summary>
+    public long Crowd { get; }
 
     /// <summary>The root of all pools of open files.</summary>
     public MemoryBudget Files { get; }

@@ -19,7 +19,7 @@ internal sealed class HeldConnection(
     public const int Cost = NodeBudgets.ConnectionBytes;
 
     private readonly RequestSlots _slots = new();
-    private Reservation? _busy;
+    private Charge? _busy;
     private int _underWay;
     private int _streams;
     private int _isTrimmed;
@@ -126,14 +126,17 @@ internal sealed class HeldConnection(
     /// Counts it against a caller's share until its short requests have ended. Such a request lasts as long as its
     /// client likes, by sending or reading slowly, and a busy connection is never closed to make room.
     /// </summary>
-    public bool TryCharge(MemoryBudget pool, string owner)
+    public bool TryCharge(NodeBudgets budgets, string owner)
     {
-        if (pool.TryReserve(1, owner) is not { } reservation)
+        if (budgets.BusySockets.TryReserve(1, owner) is not { } socket)
         {
             return false;
         }
 
-        Interlocked.Exchange(ref _busy, reservation)?.Dispose();
+        var charge = new Charge(socket, budgets.BusyConnections.Open());
+        charge.Memory.Resize(Cost);
+        memory?.Resize(0);
+        Interlocked.Exchange(ref _busy, charge)?.Dispose();
         return true;
     }
 
@@ -198,9 +201,20 @@ internal sealed class HeldConnection(
 
     private void ReleaseOwnerIfIdle()
     {
-        if (Volatile.Read(ref _busy) is not null && ShortRequests <= 0)
+        if (Volatile.Read(ref _busy) is not null && ShortRequests <= 0
+            && Interlocked.Exchange(ref _busy, null) is { } charge)
         {
-            Interlocked.Exchange(ref _busy, null)?.Dispose();
+            memory?.Resize(Cost);
+            charge.Dispose();
+        }
+    }
+
+    private sealed record Charge(Reservation Socket, Reservation Memory) : IDisposable
+    {
+        public void Dispose()
+        {
+            Socket.Dispose();
+            Memory.Dispose();
         }
     }
 }

@@ -6,8 +6,6 @@ namespace RaftCluster.Node.Connections;
 /// <summary>The places for connections at both ports of a node.</summary>
 internal sealed class NodeConnections
 {
-    private const int SmallestCrowd = 16;
-
     /// <summary>Makes them.</summary>
     /// <param name="limits">How many there are.</param>
     /// <param name="logging">Where it is told that they are all taken.</param>
@@ -23,7 +21,7 @@ internal sealed class NodeConnections
             Memory = Budgets.Connections,
             Handshakes = Budgets.Handshakes,
             UnreadInput = Budgets.UnreadInput,
-            Crowd = Math.Max(SmallestCrowd, Budgets.BusySockets.Maximum / 4),
+            Crowd = Budgets.Crowd,
         };
         Peers = new ConnectionPlaces("peer", limits.Peers, time, log);
     }

@@ -26,7 +26,7 @@ internal static class OpenRequests
             return Reject(budgets.Requests);
         }
 
-        if (connection.LacksOwner && NeedsShare(call, owner) && !connection.TryCharge(budgets.BusySockets, owner))
+        if (connection.LacksOwner && NeedsShare(call, owner) && !connection.TryCharge(budgets, owner))
         {
             return Reject(budgets.BusySockets);
         }

@@ -16,7 +16,7 @@ internal static class Series
     private const int Levels = 4;
 
     /// <summary>The pools of each kind of budget, with their root.</summary>
-    private const int MemoryPools = 17;
+    private const int MemoryPools = 19;
     private const int FilePools = 5;
 
     /// <summary>A table is shared by eight at most, but a cluster may know more.</summary>

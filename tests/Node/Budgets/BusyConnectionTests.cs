@@ -1,7 +1,9 @@
 using System.Net.Sockets;
 using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
+using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Security;
+using RaftCluster.StateMachine.Storage;
 using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.StateMachine;
@@ -23,6 +25,21 @@ public sealed class BusyConnectionTests : IDisposable
     {
         _slow.ForEach(client => client.Dispose());
         _folder.Dispose();
+    }
+
+    [Fact]
+    public void One_token_holds_nearly_all_sockets_and_new_clients_find_a_place()
+    {
+        var budgets = new NodeBudgets(MemoryPlan.OfProcess, files: 20_000, clientConnections: 10_000);
+
+        var feeds = Fill(budgets.ClientSockets, "app");
+        var busy = Enumerable.Range(0, 40).Sum(token => Fill(budgets.BusySockets, $"token{token}"));
+
+        Assert.InRange(feeds, 8900, 10_000);
+        Assert.InRange(feeds + busy + budgets.Crowd, feeds + 300, 9700);
+
+        static int Fill(MemoryBudget pool, string owner) =>
+            Enumerable.Range(0, 10_000).Count(_ => pool.TryReserve(1, owner) is not null);
     }
 
     [Theory]
@@ -50,6 +67,9 @@ public sealed class BusyConnectionTests : IDisposable
 
         await Eventually.HoldsAsync("a request is rejected", () => pool.Rejected > 0);
         Assert.InRange(pool.Used, 0, share);
+        await Eventually.HoldsAsync(
+            "their memory is not that of new connections",
+            () => node.Services.Budgets.BusyConnections.Used == pool.Used * NodeBudgets.ConnectionBytes);
         Assert.Equal(201, (await node.PutAsync("a", "v", Admin)).Status);
         Assert.Equal(200, (await node.GetAsync("/livez")).Status);
 
