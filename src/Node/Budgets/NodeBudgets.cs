@@ -136,7 +136,7 @@ internal sealed class NodeBudgets
     /// <summary>The root of all pools of open files.</summary>
     public MemoryBudget Files { get; }
 
-    /// <summary>HTTP/1.1 connections that a request keeps, because it stays open.</summary>
+    /// <summary>Connections that a request keeps, because it stays open.</summary>
     public MemoryBudget ClientSockets { get; }
 
     /// <summary>Connections with a short request under way. They count only while the port is crowded.</summary>

@@ -6,7 +6,8 @@ namespace RaftCluster.Node.Connections;
 
 /// <summary>
 /// The places for connections at one port. When all are taken, those go first on which nobody ever asked anything, then those that have been
-/// idle the longest; who works is left alone. When all work, new ones are refused.
+/// idle the longest; who works is left alone. When all work, new ones are refused. The newest unused ones go last, so
+/// that new connections do not push each other out before their first request is read.
 /// </summary>
 /// <param name="port">What the port is called.</param>
 /// <param name="most">How many places there are.</param>
@@ -17,6 +18,7 @@ internal sealed partial class ConnectionPlaces(string port, int most, TimeProvid
     /// <summary>A connection that was used is not idle before: its client may be about to ask again.</summary>
     private static readonly TimeSpan _idle = TimeSpan.FromSeconds(1);
 
+    private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan _quiet = TimeSpan.FromMinutes(1);
 
     private readonly ConcurrentDictionary<HeldConnection, byte> _held = new();
@@ -75,12 +77,19 @@ internal sealed partial class ConnectionPlaces(string port, int most, TimeProvid
                 break;
             }
 
-            MakeRoom();
+            var hasNew = MakeRoom();
             if (Volatile.Read(ref _closing) == 0)
             {
                 if (TryReserve(memory))
                 {
                     break;
+                }
+
+                if (hasNew)
+                {
+                    // Within a second each of them is used, or can be closed.
+                    await Task.Delay(_pause, time);
+                    continue;
                 }
 
                 Interlocked.Increment(ref _refused);
@@ -119,18 +128,22 @@ internal sealed partial class ConnectionPlaces(string port, int most, TimeProvid
         Volatile.Read(ref _left)?.TrySetResult();
     }
 
-    private bool TryReserve(Reservation? memory) => Taken < most && memory?.TryResize(HeldConnection.Cost) != false;
+    private bool TryReserve(Reservation? memory) =>
+        Taken < most && memory?.TryResize(NodeBudgets.ConnectionBytes) != false;
 
     /// <summary>Closes some at a time: to look for them takes longer than to close them.</summary>
-    private void MakeRoom()
+    /// <returns>Whether there are unused connections, which can be closed soon at the latest.</returns>
+    private bool MakeRoom()
     {
-        var idle = _held.Keys
-            .Where(held => !held.IsClosing && !held.IsBusy && (!held.WasUsed || time.GetElapsedTime(held.IdleSince) >= _idle))
-            .OrderBy(held => held.WasUsed)
-            .ThenBy(held => held.IdleSince)
+        var idle = _held.Keys.Where(held => !held.IsClosing && !held.IsBusy).OrderBy(held => held.IdleSince).ToList();
+        var unused = idle.FindAll(held => !held.WasUsed);
+        var newest = most / 8;
+        var longIdle = idle.Where(held => time.GetElapsedTime(held.IdleSince) >= _idle);
+        var closing = unused.SkipLast(newest)
+            .Union(longIdle.OrderByDescending(held => held.WasUsed))
             .Take(Math.Max(0, 1 + (most / 64) - Volatile.Read(ref _closing)))
             .ToList();
-        foreach (var held in idle)
+        foreach (var held in closing)
         {
             lock (_leaving)
             {
@@ -147,6 +160,8 @@ internal sealed partial class ConnectionPlaces(string port, int most, TimeProvid
             Interlocked.Increment(ref _closed);
             held.Abort(new ConnectionAbortedException("closed while idle, to make room for others"));
         }
+
+        return unused.Count > 0;
     }
 
     private void Tell()

@@ -11,19 +11,17 @@ namespace RaftCluster.Node.Connections;
 /// <param name="connection">The connection.</param>
 /// <param name="places">Where it has its place.</param>
 /// <param name="time">The clock.</param>
-/// <param name="memory">Its reservation of <see cref="Cost"/>; null at the port for peers.</param>
+/// <param name="memory">Its reservation in the pool of connections; null at the port for peers.</param>
 internal sealed class HeldConnection(
     ConnectionContext connection, ConnectionPlaces places, TimeProvider time, Reservation? memory) : ConnectionContext
 {
-    /// <summary>What the server holds for a connection with one short request.</summary>
-    public const int Cost = NodeBudgets.ConnectionBytes;
-
     private readonly RequestSlots _slots = new();
-    private Charge? _busy;
     private int _underWay;
-    private int _streams;
     private int _isTrimmed;
     private long _since = time.GetTimestamp();
+
+    /// <summary>Who pays for it.</summary>
+    public ConnectionCharges Charges { get; } = new(memory);
 
     /// <summary>How many requests have begun on it. Those of HTTP/2 that begin together may count as one.</summary>
     public long Requests { get; private set; }
@@ -47,9 +45,9 @@ internal sealed class HeldConnection(
     public bool LacksSlots => ShortRequests > _slots.Count;
 
     /// <summary>Whether the port is crowded, and this connection counts against no caller's share yet.</summary>
-    public bool LacksOwner => places.Taken > places.Crowd && Volatile.Read(ref _busy) is null;
+    public bool LacksOwner => places.Taken > places.Crowd && !Charges.CoversShortRequests;
 
-    private int ShortRequests => Volatile.Read(ref _underWay) - Volatile.Read(ref _streams);
+    private int ShortRequests => Volatile.Read(ref _underWay) - Charges.Streams;
 
     /// <summary>Since when nothing is under way on it, as the clock's timestamp.</summary>
     public long IdleSince => Volatile.Read(ref _since);
@@ -123,24 +121,6 @@ internal sealed class HeldConnection(
     }
 
     /// <summary>
-    /// Counts it against a caller's share until its short requests have ended. Such a request lasts as long as its
-    /// client likes, by sending or reading slowly, and a busy connection is never closed to make room.
-    /// </summary>
-    public bool TryCharge(NodeBudgets budgets, string owner)
-    {
-        if (budgets.BusySockets.TryReserve(1, owner) is not { } socket)
-        {
-            return false;
-        }
-
-        var charge = new Charge(socket, budgets.BusyConnections.Open());
-        charge.Memory.Resize(Cost);
-        memory?.Resize(0);
-        Interlocked.Exchange(ref _busy, charge)?.Dispose();
-        return true;
-    }
-
-    /// <summary>
     /// Reserves memory for all of its short requests. What they no longer need goes back each second.
     /// </summary>
     public bool TryCoverRequests(MemoryBudget pool, string owner)
@@ -153,25 +133,12 @@ internal sealed class HeldConnection(
         return _slots.TryCover(ShortRequests, pool, owner);
     }
 
-    /// <summary>A request stays open under a reservation of its own.</summary>
-    /// <param name="coversConnection">Whether that includes this connection's memory.</param>
-    public void BeginStream(bool coversConnection)
+    /// <summary>Ends the charge for its short requests if it has none left, also since one became a stream.</summary>
+    public void ReleaseOwnerIfIdle()
     {
-        Interlocked.Increment(ref _streams);
-        ReleaseOwnerIfIdle();
-        if (coversConnection)
+        if (Charges.CoversShortRequests && ShortRequests <= 0)
         {
-            memory?.Resize(0);
-        }
-    }
-
-    /// <summary>Undoes <see cref="BeginStream"/>.</summary>
-    public void EndStream(bool coversConnection)
-    {
-        Interlocked.Decrement(ref _streams);
-        if (coversConnection)
-        {
-            memory?.Resize(Cost);
+            Charges.EndShortRequests();
         }
     }
 
@@ -191,30 +158,10 @@ internal sealed class HeldConnection(
         finally
         {
             _slots.Trim(requests: 0);
-            Interlocked.Exchange(ref _busy, null)?.Dispose();
-            memory?.Dispose();
+            Charges.Dispose();
             Input?.Dispose();
             places.Leave(this);
             await base.DisposeAsync();
-        }
-    }
-
-    private void ReleaseOwnerIfIdle()
-    {
-        if (Volatile.Read(ref _busy) is not null && ShortRequests <= 0
-            && Interlocked.Exchange(ref _busy, null) is { } charge)
-        {
-            memory?.Resize(Cost);
-            charge.Dispose();
-        }
-    }
-
-    private sealed record Charge(Reservation Socket, Reservation Memory) : IDisposable
-    {
-        public void Dispose()
-        {
-            Socket.Dispose();
-            Memory.Dispose();
         }
     }
 }

@@ -15,6 +15,9 @@ namespace RaftCluster.Node.Http;
 /// </summary>
 internal sealed partial class Dispatcher(HttpServices api)
 {
+    /// <summary>The server has no type of exception for it.</summary>
+    private const string StreamWasReset = "The client reset the request stream.";
+
     /// <summary>The longest address: room for two keys of full length and a page token, each byte percent-encoded.</summary>
     public const int LongestAddress = 16 << 10;
 
@@ -129,10 +132,13 @@ internal sealed partial class Dispatcher(HttpServices api)
                 api.Consensus.Fail(failed);
                 return;
             case BadHttpRequestException bad:
+                CloseAfterResponse(call);
                 await call.RefuseAsync(Refusal(bad));
                 return;
             case OperationCanceledException or ConnectionResetException or IOException when call.Aborted.IsCancellationRequested:
-            case IOException { InnerException: ConnectionAbortedException or ConnectionResetException }:
+            // The server cancels the request only some time after it has told the reader of its body.
+            case ConnectionResetException or IOException { Message: StreamWasReset }:
+            case { InnerException: ConnectionAbortedException or ConnectionResetException }:
                 // The client left; there is nobody to answer.
                 call.Abort();
                 return;
@@ -143,6 +149,15 @@ internal sealed partial class Dispatcher(HttpServices api)
                     Outcome = call.MayChange ? ProblemOutcome.Unknown : ProblemOutcome.NotApplied,
                 });
                 return;
+        }
+    }
+
+    /// <summary>Otherwise the server looks for another request in the rest of the broken body.</summary>
+    private static void CloseAfterResponse(Call call)
+    {
+        if (!HttpProtocol.IsHttp2(call.Request.Protocol) && !call.Http.Response.HasStarted)
+        {
+            call.Http.Response.Headers.Connection = "close";
         }
     }
 

@@ -26,7 +26,8 @@ internal static class OpenRequests
             return Reject(budgets.Requests);
         }
 
-        if (connection.LacksOwner && NeedsShare(call, owner) && !connection.TryCharge(budgets, owner))
+        if (connection.LacksOwner && NeedsShare(call, owner)
+            && !connection.Charges.TryCoverShortRequests(budgets, owner))
         {
             return Reject(budgets.BusySockets);
         }
@@ -39,26 +40,23 @@ internal static class OpenRequests
     public static Problem? ReserveStream(Call call)
     {
         var (budgets, http) = (call.Api.Budgets, call.Http);
-        var hasOwnConnection = !HttpProtocol.IsHttp2(call.Request.Protocol);
-        var cost = RequestSlots.Cost + BytesOfHead(call) + (hasOwnConnection ? HeldConnection.Cost : 0);
-        if (budgets.Streams.TryReserve(cost, call.BudgetOwner ?? http.Connection.Id) is not { } memory)
+        var owner = call.BudgetOwner ?? http.Connection.Id;
+        if (budgets.Streams.TryReserve(RequestSlots.Cost + BytesOfHead(call), owner) is not { } memory)
         {
             return Reject(budgets.Streams);
         }
 
-        var socket = budgets.ClientSockets.Open(call.BudgetOwner);
-        if (hasOwnConnection && !socket.TryResize(1))
+        var connection = http.Features.Get<HeldConnection>();
+        if (connection?.Charges.BeginStream(budgets, call.BudgetOwner, owner) is { } full)
         {
             memory.Dispose();
-            return Reject(budgets.ClientSockets);
+            return Reject(full);
         }
 
-        var connection = http.Features.Get<HeldConnection>();
-        connection?.BeginStream(hasOwnConnection);
+        connection?.ReleaseOwnerIfIdle();
         http.Response.OnCompleted(() =>
         {
-            connection?.EndStream(hasOwnConnection);
-            socket.Dispose();
+            connection?.Charges.EndStream();
             memory.Dispose();
             return Task.CompletedTask;
         });

@@ -62,6 +62,25 @@ public sealed class OpenRequestTests
     }
 
     [Fact]
+    public async Task Streams_of_one_connection_pay_for_it_once_until_the_last_ends()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        var (budgets, client) = (node.Services.Budgets, new EtcdClient(node));
+        await using (await client.OpenAsync("Lease/LeaseKeepAlive"))
+        {
+            await using (await client.OpenAsync("Lease/LeaseKeepAlive"))
+            {
+                await Eventually.HoldsAsync("both are open", () => budgets.Streams.Used > 56 << 10);
+            }
+
+            await Eventually.HoldsAsync("one has ended", () => budgets.Streams.Used < 56 << 10);
+            Assert.Equal(1, budgets.ClientSockets.Used);
+        }
+
+        await Eventually.HoldsAsync("all is back", () => budgets.Streams.Used + budgets.Files.Used == 0);
+    }
+
+    [Fact]
     public async Task A_watch_counts_by_its_key_and_a_rejected_one_leaves_the_stream_open()
     {
         await using var node = await TestNode.LeaderAsync();

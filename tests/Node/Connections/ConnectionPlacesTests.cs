@@ -63,6 +63,34 @@ public sealed class ConnectionPlacesTests
         Assert.Equal((2, 1, 1), (places.Taken, places.Closed, places.Refused));
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_new_one_does_not_push_out_the_one_that_came_just_before(bool othersAreBusy)
+    {
+        var time = new ManualTime();
+        var places = new ConnectionPlaces("http", 8, time, NullLogger.Instance);
+        var all = Enumerable.Range(0, 8).Select(_ => new Connection()).ToList();
+        foreach (var made in all[..7])
+        {
+            made.Held = (await places.TakeAsync(made))!;
+            made.Held.Begin();
+            if (!othersAreBusy)
+            {
+                made.Held.End();
+            }
+        }
+
+        time.Advance(TimeSpan.FromSeconds(2));
+        all[7].Held = await places.TakeAsync(all[7]);
+        var next = places.TakeAsync(new Connection()).AsTask();
+        Assert.Equal((false, !othersAreBusy), (all[7].IsAborted, next.IsCompleted));
+
+        time.Advance(TimeSpan.FromSeconds(2));
+        Assert.NotNull(await next);
+        Assert.Equal((othersAreBusy, 1, 0), (all[7].IsAborted, places.Closed, places.Refused));
+    }
+
     [Fact]
     public async Task A_new_one_waits_until_the_file_of_an_old_one_is_closed()
     {
