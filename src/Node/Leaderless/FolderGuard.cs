@@ -52,7 +52,7 @@ internal sealed partial class FolderGuard(
         }
 
         var copy = own.Open();
-        if (sender is not null && copy.Lacks(sender.Yours))
+        if (sender is not null && copy.Lacks(sender.Yours) && !IsBeforeOwnRecovery(copy, sender.Yours))
         {
             var isFirst = await copy.RenewAsync(sender.Yours).ConfigureAwait(false);
             layouts.Reset();
@@ -105,6 +105,10 @@ internal sealed partial class FolderGuard(
             await own.DropAfterAsync(fork, former.IsExact).ConfigureAwait(false);
             await copy.ForgetDropsAsync().ConfigureAwait(false);
             layouts.Reset();
+            if (options.Epoch > 1 && holders.Holders is { Own: 0, Nodes.Length: 1 })
+            {
+                await copy.NoteAsync(FolderNotes.Recovered, BitConverter.GetBytes(copy.Mark.Run)).ConfigureAwait(false);
+            }
         }
 
         if (fork == long.MaxValue && !former.IsExact && options.Epoch > 1 && copy.Tables.States.Count > 0)
@@ -116,6 +120,13 @@ internal sealed partial class FolderGuard(
         await gossip.KeepAsync().ConfigureAwait(false);
         return true;
     }
+
+    /// <summary>
+    /// The operator has recovered the cluster from this folder, and so accepted the loss of what it lacked then. Its
+    /// node is the only voter, so nobody could fill it.
+    /// </summary>
+    private static bool IsBeforeOwnRecovery(LocalCopy copy, FolderMark mark) =>
+        copy.FindNote(FolderNotes.Recovered) is { Length: > 0 } run && mark.Run < BitConverter.ToUInt64(run);
 
     /// <returns>Null while this node can't tell.</returns>
     private long? FindFork(FolderNote note, bool hasRunHere)

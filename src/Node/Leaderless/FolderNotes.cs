@@ -11,4 +11,7 @@ internal static class FolderNotes
 
     /// <summary>Of <see cref="IsolatedWrites"/>.</summary>
     public static readonly byte[] Isolated = "isolated"u8.ToArray();
+
+    /// <summary>Of <see cref="FolderGuard"/>.</summary>
+    public static readonly byte[] Recovered = "recovered"u8.ToArray();
 }

@@ -146,6 +146,29 @@ public sealed class FolderGuardTests
     }
 
     [Fact]
+    public async Task Old_folder_from_which_the_cluster_was_recovered_counts()
+    {
+        await using var copies = TestCopies.Start(3);
+        await copies[1].PutAsync("early", "1", _all);
+        var setBack = await copies[1].SaveFolderAsync();
+        await copies[1].PutAsync("late", "2", _all);
+        await copies[2].PutAsync("late", "3", _all);
+        await Eventually.HoldsAsync("n2 has kept the mark", () => copies[2].Node.Own.Open().Marks.Length > 0);
+        await Task.WhenAll(copies.Nodes.Skip(1).Select(node => node.StopAsync()));
+        await setBack();
+        var disk = copies[1].Node.Own.Open().Origin;
+        await copies[1].StopAsync();
+        copies.SetVoters([1]);
+
+        await RecoverAsync(copies, copies[1].Store.Applied.Revision, 1, 2, 3);
+        await AwaitAdoptionAsync(copies);
+        await Eventually.HoldsAsync(
+            "n1 serves n2", TimeSpan.Zero, async () => await copies[2].GetAsync("early", _all) is RowOutcome.Found);
+
+        Assert.Equal((disk, 0), (copies[1].Node.Own.Open().Origin, copies[1].Node.Incomplete));
+    }
+
+    [Fact]
     public async Task Folder_from_before_a_recovery_revives_rows_only_when_asked()
     {
         await using var copies = TestCopies.Start(3);
