@@ -14,8 +14,11 @@ internal sealed class FloodCluster(FloodOptions options, CancellationToken stop)
 
     private const long Memory = 512 << 20;
 
-    /// <summary>Real clients run on other machines, so the nodes get the processors before the flood does.</summary>
-    private static readonly string[] _limits = ["/bin/sh", "-c", "ulimit -n 4096 && exec nice -n -10 \"$@\"", "sh"];
+    /// <summary>
+    /// Real clients run on other machines, so the nodes get the processors first. With a larger difference the flood
+    /// starves: it connects, and sends its request only after the node has closed the silent connection.
+    /// </summary>
+    private static readonly string[] _limits = ["/bin/sh", "-c", "ulimit -n 4096 && exec nice -n -2 \"$@\"", "sh"];
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(90);
 
     private readonly Dictionary<string, MemoryGroup> _groups = [];
