@@ -10,9 +10,9 @@ internal static class ExclusionMessages
 
     /// <summary>The words for two nodes that are not of one history.</summary>
     public static string TwoHistories(string one, string other) =>
-        $"{one} and {other} have different histories, because a majority began anew with empty folders: to keep the "
-        + "older data, stop all nodes and run raftctl recover on a folder that has it; to keep the newer, empty the "
-        + "older folders (docs/backup.md)";
+        $"{one} and {other} have different histories, because a majority began anew with empty folders or old "
+        + "copies: to keep the older data, stop all nodes and run raftctl recover on a folder that has it; to keep the "
+        + "newer, empty the older folders (docs/backup.md)";
 
     /// <summary>The words for a leader that has no writes, or another first one, than one of its members.</summary>
     public static string LeaderLacksWrites(string leader, string member) =>

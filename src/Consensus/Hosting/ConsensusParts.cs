@@ -56,6 +56,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
             FirstWrite = storage.FirstWrite.Note,
         };
         raft.FirstWrite = storage.FirstWrite.Index;
+        raft.CommittedBeforeStart = storage.CommittedBeforeStart;
         core.Committed = applying.Wake;
         progress.Applied.OnWait = revisions.OnWait = applying.Hurry;
         Forwarder = new ProposalForwarder(core.Peers, core.Known.Watch.Replacement, options);
@@ -77,7 +78,8 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
         {
             Room = options.RoomNow ?? options.Room,
         };
-        _compactor = new LogCompactor(rows, log, configurations, shelf, options, stopOverRows, time, logger);
+        _compactor = new LogCompactor(
+            rows, log, storage.CommitNote, configurations, shelf, options, stopOverRows, time, logger);
         core.SnapshotsTo = (member, link) => new SnapshotSender(
             member, link, log, shelf, snapshotRate, () => votes.Term,
             failed => core.Changes.FailAsync(failed, stopOverRows),

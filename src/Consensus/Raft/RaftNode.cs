@@ -68,6 +68,9 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     /// <summary>The entry of the history's first write, if it was committed before this start; otherwise 0.</summary>
     public long FirstWrite { private get; set; }
 
+    /// <summary>An index that was committed before this start, though the rows may have lost it in a crash.</summary>
+    public long CommittedBeforeStart { private get; set; }
+
     /// <summary>Sees that the members are those of the log's newest configuration; called when a leader's request may have changed it.</summary>
     public Func<Task> Adopt { get; set; } = static () => Task.CompletedTask;
 
@@ -234,7 +237,7 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     /// <summary>No leader of this node's history sends such entries.</summary>
     private bool ReplacesCommitted(LogEntry[] entries)
     {
-        var committed = Math.Max(FirstWrite, AuditTrail.LastCommittedEntryIndex);
+        var committed = Math.Max(Math.Max(FirstWrite, CommittedBeforeStart), AuditTrail.LastCommittedEntryIndex);
         for (var at = 0; at < entries.Length && entries[at].Index <= committed; at++)
         {
             var lacksWrite = entries[at].Index == FirstWrite && entries[at].Kind != LogEntryKind.Command;

@@ -8,11 +8,11 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// <summary>
 /// Keeps the log from growing for ever. When it has grown by so much, or it has been so long, the rows are brought to
 /// disk where they stand, which is this node's snapshot, and the log is cut behind them. While the disk is low, that happens
-/// as soon as it gives a segment back.
+/// as soon as it gives a segment back. Between snapshots it notes how far the log is committed.
 /// </summary>
 internal sealed partial class LogCompactor(
-    IStateMachine machine, IRaftLog log, ConfigurationStore configurations, SnapshotShelf shelf, ConsensusOptions options, Action<int, string> stop,
-    TimeProvider time, ILogger logger)
+    IStateMachine machine, IRaftLog log, CommitNote commitNote, ConfigurationStore configurations, SnapshotShelf shelf,
+    ConsensusOptions options, Action<int, string> stop, TimeProvider time, ILogger logger)
     : IAsyncDisposable
 {
     private static readonly TimeSpan _look = TimeSpan.FromSeconds(1);
@@ -41,6 +41,8 @@ internal sealed partial class LogCompactor(
         {
             while (await timer.WaitForNextTickAsync(_stopping.Token).ConfigureAwait(false))
             {
+                var applied = machine.Applied;
+                commitNote.Write(applied.Index, applied.Term);
                 if (IsDue())
                 {
                     // RocksDB writes out what is in memory, which may take a while; writes go on meanwhile.

@@ -38,6 +38,11 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
 
     internal FirstWrite FirstWrite { get; private init; } = null!;
 
+    internal CommitNote CommitNote { get; private init; } = null!;
+
+    /// <summary>The index that <see cref="CommitNote"/> had at the start.</summary>
+    internal long CommittedBeforeStart { get; private init; }
+
     internal IRaftLog Log => _log;
 
     internal IVoteStore Votes => _votes;
@@ -220,9 +225,13 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
             }
 
             await MatchAsync(folders, rows, log, stop, mayRebuild).ConfigureAwait(false);
+            var data = Path.GetDirectoryName(folder)!;
+            var commitNote = new CommitNote(LocalDisk.Instance, data);
             return new NodeStorage(folders, configurations, rows, votes, log)
             {
-                FirstWrite = new FirstWrite(LocalDisk.Instance, Path.GetDirectoryName(folder)!, log),
+                FirstWrite = new FirstWrite(LocalDisk.Instance, data, log),
+                CommitNote = commitNote,
+                CommittedBeforeStart = commitNote.Read(log),
             };
         }
         catch

@@ -1,4 +1,7 @@
+using RaftCluster.Node;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Consensus.Voting;
@@ -65,6 +68,48 @@ public sealed class SetBackTests
         Assert.IsType<LeadershipResult.Refused>(await cluster["n2"].FailOverAsync(limit.Token));
         await ElectAsync(cluster, "n1");
         await cluster["n3"].WaitForAppliedAsync(last, Token);
+    }
+
+    [Fact]
+    public async Task Crashed_node_keeps_its_writes_from_a_set_back_majority()
+    {
+        await using var cluster = await StartManualAsync();
+        await WriteAsync(cluster, "first");
+        foreach (var member in cluster.Members)
+        {
+            await CopyAsync(cluster, member.Id);
+        }
+
+        var last = await WriteAsync(cluster, "second");
+        var survivor = cluster.FolderOf("n3");
+        await Eventually.HoldsAsync("n3 notes the commit", () => NotedCommit(survivor) >= last);
+        foreach (var id in cluster.Running)
+        {
+            await cluster.StopAsync(id);
+        }
+
+        // A crash takes the newest rows, which were in memory, and leaves the log.
+        Directory.Delete(Path.Combine(survivor, "store"), recursive: true);
+        Directory.Move(Path.Combine($"{survivor}.old", "store"), Path.Combine(survivor, "store"));
+        SetBack(cluster, "n1");
+        SetBack(cluster, "n2");
+        do
+        {
+            foreach (var id in cluster.Running)
+            {
+                await cluster.StopAsync(id);
+            }
+
+            await cluster.StartAsync("n1");
+            await cluster.StartAsync("n2");
+            await ElectAsync(cluster, "n1");
+        }
+        while (cluster["n1"].Status.Term <= NotedTerm(survivor));
+        await cluster.StartAsync("n3");
+
+        var (code, why) = await cluster.Stopped("n3").WaitAsync(Token);
+        Assert.Equal(ExitCode.Corrupt, code);
+        Assert.Contains("old copies", why, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -184,6 +229,15 @@ public sealed class SetBackTests
 
         await cluster.StartAsync(id);
     }
+
+    private static long NotedCommit(string folder) => ReadCommitNote(folder, offset: 0);
+
+    private static long NotedTerm(string folder) => ReadCommitNote(folder, offset: sizeof(long));
+
+    private static long ReadCommitNote(string folder, int offset) =>
+        SmallFile.Read(LocalDisk.Instance, Path.Combine(folder, CommitNote.FileName)) is { Length: > 0 } bytes
+            ? BitConverter.ToInt64(bytes, offset)
+            : 0;
 
     private static void SetBack(TestCluster cluster, string id)
     {

@@ -1,0 +1,65 @@
+using System.Buffers.Binary;
+using System.IO.Hashing;
+using RaftCluster.Node.Consensus.Log.Disk;
+
+namespace RaftCluster.Node.Consensus.Log;
+
+/// <summary>
+/// A note beside the log's folder of an entry that was committed. The newest rows may be in memory only, so after a
+/// crash a node would take its last writes for uncommitted, and let a set-back majority replace them in silence.
+/// The note is not synced: an older one says less, and nothing wrong.
+/// </summary>
+/// <param name="disk">The disk.</param>
+/// <param name="folder">The data folder.</param>
+internal sealed class CommitNote(IDisk disk, string folder)
+{
+    /// <summary>Its name in the data folder.</summary>
+    public const string FileName = "log.committed";
+
+    private const int Checked = 2 * sizeof(long);
+    private const int Bytes = Checked + sizeof(ulong);
+
+    private readonly string _path = Path.Combine(folder, FileName);
+    private long _written;
+
+    /// <summary>The noted index; 0 if the note is missing, torn or of another log.</summary>
+    /// <exception cref="DiskException">The disk failed.</exception>
+    public long Read(IRaftLog log)
+    {
+        if (SmallFile.Read(disk, _path) is not { Length: Bytes } bytes || !IsWhole(bytes))
+        {
+            return 0;
+        }
+
+        var index = BinaryPrimitives.ReadInt64LittleEndian(bytes);
+        var term = BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(sizeof(long)));
+        return log.TermAt(index) == term ? index : 0;
+    }
+
+    /// <summary>Notes a committed entry, unless it is the one that was noted last.</summary>
+    public void Write(long index, long term)
+    {
+        if (index == _written)
+        {
+            return;
+        }
+
+        Span<byte> bytes = stackalloc byte[Bytes];
+        BinaryPrimitives.WriteInt64LittleEndian(bytes, index);
+        BinaryPrimitives.WriteInt64LittleEndian(bytes[sizeof(long)..], term);
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes[Checked..], XxHash3.HashToUInt64(bytes[..Checked]));
+        try
+        {
+            using var file = disk.Open(_path, DiskOpen.Create);
+            file.Write(0, bytes);
+            _written = index;
+        }
+        catch (DiskException)
+        {
+            // The next call tries again. A disk that fails for good ends the node through its log.
+        }
+    }
+
+    private static bool IsWhole(ReadOnlySpan<byte> bytes) =>
+        XxHash3.HashToUInt64(bytes[..Checked]) == BinaryPrimitives.ReadUInt64LittleEndian(bytes[Checked..]);
+}
