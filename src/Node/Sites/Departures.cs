@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Sites;
@@ -19,6 +20,7 @@ internal sealed class Departures(LocalSite local)
             return false;
         }
 
+        await FollowLeftAsync(own, site, head, stop);
         var (told, copied) =
             (head.Tables.Select(static table => table.Name).ToHashSet(StringComparer.Ordinal), site.Copied);
         foreach (var copy in site.Copied.Where(copy => !told.Contains(copy.Table)))
@@ -45,6 +47,16 @@ internal sealed class Departures(LocalSite local)
 
         _ = await local.ApplyAsync(site with { Copied = copied }, default, [], stop);
         return true;
+    }
+
+    /// <summary>The value of <see cref="PageHead.Left"/> for a site.</summary>
+    /// <param name="site">The site that asks.</param>
+    /// <param name="shared">The names of all tables that this site shares.</param>
+    public static ImmutableArray<LeftTable>? FindLeft(SiteRow site, HashSet<string> shared)
+    {
+        var left = site.Copied.Where(copy => !shared.Contains(copy.Table))
+            .Select(static copy => new LeftTable(copy.Table, copy.There)).ToImmutableArray();
+        return left.IsEmpty ? null : left;
     }
 
     /// <summary>Says that a table does not come from a site, which has not said why; null when there is none.</summary>
@@ -96,6 +108,27 @@ internal sealed class Departures(LocalSite local)
 
     private static bool IsSilent(CopiedTable copy, Table table) =>
         copy.Silent != 0 && copy.Silent == table.Definition.Sharing.Base;
+
+    /// <summary>Takes a site out of the tables that it left before this site had copied them from it.</summary>
+    private async Task FollowLeftAsync(OwnSite own, SiteRow site, PageHead head, CancellationToken stop)
+    {
+        foreach (var left in head.Left ?? [])
+        {
+            if (!TableNames.IsValid(left.Name) || local.FindTable(left.Name) is not { } table
+                || site.Copied.Any(copy => copy.Table == left.Name))
+            {
+                continue;
+            }
+
+            // A definition that the site has not heard yet may have let it in again.
+            var mine = table.Definition;
+            if (mine.Sharing.Base == left.Base && mine.Sites.Contains(site.Name) && head.Confirmed >= table.Revision)
+            {
+                var after = WithRules(table, SitesDefinition.Without(mine, site.Name, own.Name));
+                _ = await local.DefineAsync(table.Name, table, after, stop);
+            }
+        }
+    }
 
     private TableDefinition WithRules(Table table, TableDefinition after)
     {

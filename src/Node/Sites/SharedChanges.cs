@@ -72,6 +72,7 @@ internal sealed class SharedChanges
             Without =
                 [.. shared[false].Select(
                     static table => new OtherSharing(table.Definition.Sharing.Base, table.Definition.Sharing.Edition))],
+            Left = Departures.FindLeft(site, [.. _tables.Keys, .. shared[false].Select(static table => table.Name)]),
         };
     }
 

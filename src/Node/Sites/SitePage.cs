@@ -120,6 +120,12 @@ internal sealed record PageHead(
     public ImmutableArray<OtherSharing>? Without { get; init; }
 
     /// <summary>
+    /// The asking site's tables that it has copied and no longer shares; null for none. A site that had not yet copied
+    /// such a table misses nothing in <see cref="Tables"/>, and can learn of the departure only so.
+    /// </summary>
+    public ImmutableArray<LeftTable>? Left { get; init; }
+
+    /// <summary>
     /// The id of its list of tables, for <see cref="TableLists"/>; null when the asking site remembers none.
     /// </summary>
     public ulong? List { get; init; }
@@ -132,6 +138,11 @@ internal sealed record PageHead(
 /// <param name="Base">The base origin of its sharing there.</param>
 /// <param name="Edition">The edition of its definition.</param>
 internal sealed record OtherSharing(ulong Base, long Edition);
+
+/// <summary>A table that a site has left.</summary>
+/// <param name="Name">Its name.</param>
+/// <param name="Base">The base origin of its sharing at the asking site.</param>
+internal sealed record LeftTable(string Name, ulong Base);
 
 /// <summary>A shared table, as a site tells it.</summary>
 /// <param name="Name">Its name.</param>

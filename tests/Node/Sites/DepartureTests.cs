@@ -105,6 +105,31 @@ public sealed class DepartureTests
         Assert.Empty(us.RowsOf());
     }
 
+    [Theory]
+    [InlineData("PUT", Unshared)]
+    [InlineData("DELETE", null)]
+    public async Task Site_that_leaves_before_it_was_copied_is_taken_out(string verb, string? body)
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await eu.WriteAsync("PUT", Table, """{"sites":["eu","us"]}""");
+        await eu.SetAsync("1", "{}");
+        await CutAsync(eu, us);
+        await us.WriteAsync("PUT", "/v1/sites/eu", UrlsOf(eu));
+        await us.SeesAsync("1", "{}");
+        await UntilAsync(() =>
+        {
+            using var rows = us.Store.Read();
+            return Task.FromResult(SiteRow.Read(rows, "eu") is { Copied.IsEmpty: false });
+        });
+        await us.WriteAsync("PUT", Table, Unshared);
+        await us.WriteAsync(verb, Table, body);
+
+        await LinkAsync(eu, us);
+        await HasSitesAsync(eu, "");
+        Assert.Equal("{}", (await eu.GetAsync($"{Table}/rows/1")).Text);
+    }
+
     [Fact]
     public async Task Owner_that_leaves_hands_the_table_to_the_next_site()
     {
