@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Http.Access;
@@ -140,6 +141,7 @@ internal sealed partial class Dispatcher(HttpServices api)
             case ConnectionResetException or IOException { Message: StreamWasReset }:
             case { InnerException: ConnectionAbortedException or ConnectionResetException }:
                 // The client left; there is nobody to answer.
+                CloseAfterResponse(call);
                 call.Abort();
                 return;
             default:
@@ -155,9 +157,9 @@ internal sealed partial class Dispatcher(HttpServices api)
     /// <summary>Otherwise the server looks for another request in the rest of the broken body.</summary>
     private static void CloseAfterResponse(Call call)
     {
-        if (!HttpProtocol.IsHttp2(call.Request.Protocol) && !call.Http.Response.HasStarted)
+        if (!HttpProtocol.IsHttp2(call.Request.Protocol))
         {
-            call.Http.Response.Headers.Connection = "close";
+            call.Http.Features.Get<IConnectionLifetimeNotificationFeature>()?.RequestClose();
         }
     }
 

@@ -6,6 +6,27 @@ namespace RaftCluster.Tests.Node.Http;
 /// <summary>Whoever opens connections and says nothing keeps nobody else from a node.</summary>
 public sealed class ConnectionTests
 {
+    [Theory]
+    [InlineData("Content-Length: 100000\r\n\r\nabc")]
+    [InlineData("Transfer-Encoding: chunked\r\n\r\nffff\r\nabc")]
+    public async Task Clients_that_leave_within_a_body_cause_no_warning(string rest)
+    {
+        var token = TestContext.Current.CancellationToken;
+        await using var node = await TestNode.LeaderAsync();
+        var head = $"PUT /v1/kv/a HTTP/1.1\r\nHost: {node.Self.Url.Authority}\r\nExpect: 100-continue\r\n";
+        for (var at = 0; at < 20; at++)
+        {
+            using var client = new TcpClient { LingerState = new LingerOption(enable: at % 2 == 0, seconds: 0) };
+            await client.ConnectAsync(node.Self.Url.Host, node.Self.Url.Port, token);
+            await client.GetStream().WriteAsync(Encoding.ASCII.GetBytes(head + rest[..^3]), token);
+            await client.GetStream().WriteAsync(Encoding.ASCII.GetBytes(rest[^3..]), token);
+            _ = await client.GetStream().ReadAsync(new byte[100], token);
+        }
+
+        await node.StopGentlyAsync(token);
+        Assert.DoesNotContain(node.Logged.Lines, line => line.Contains("ended abnormally", StringComparison.Ordinal));
+    }
+
     [Fact]
     public async Task Silent_connections_are_closed_for_those_who_ask()
     {
