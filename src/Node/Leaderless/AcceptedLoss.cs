@@ -13,8 +13,8 @@ namespace RaftCluster.Node.Leaderless;
 internal readonly record struct AcceptedLoss(long Id, long Table, string Node, ulong Successor, long Layout)
 {
     /// <summary>Makes one.</summary>
-    public static AcceptedLoss Of(long table, string node, ulong successor = 0, long layout = 0) =>
-        new(Random.Shared.NextInt64(), table, node, successor, layout);
+    public static AcceptedLoss Of(CopyMachine machine, long table, string node, ulong successor = 0, long layout = 0) =>
+        new(machine.NextId(), table, node, successor, layout);
 
     /// <summary>All of two lists, by id; the first list itself if the second adds nothing.</summary>
     public static ImmutableArray<AcceptedLoss> Join(

@@ -46,6 +46,10 @@ internal sealed record CopyFacts(CopyHolders Holders, long Generation = 0, long 
         return both == this ? this : both;
     }
 
+    /// <summary>Whether no fact is less than in some others.</summary>
+    public bool Covers(CopyFacts other) => Holders.Configuration >= other.Holders.Configuration
+        && Generation >= other.Generation && LeastGeneration >= other.LeastGeneration && Floor >= other.Floor;
+
     /// <summary>Writes them, as docs/formats/copies.md describes.</summary>
     public byte[] Encode()
     {

@@ -146,7 +146,7 @@ internal sealed class CopySurvey(
         {
             if (await server.AskAsync(node, question, stop, PeerChannel.CopyReads).ConfigureAwait(false) is null)
             {
-                parts.Gossip.ExpectReturningRows(AcceptedLoss.Of(table.Created, node));
+                parts.Gossip.ExpectReturningRows(AcceptedLoss.Of(parts.Options.Machine, table.Created, node));
             }
         }
 

@@ -42,7 +42,7 @@ internal sealed partial class FolderMerge(CopyParts parts, Quorums quorums, ILog
 
     private async Task<long> MergeAsync(CancellationToken stop)
     {
-        await using var old = LocalCopy.Open(parts.Options.Data, static _ => { }, FolderName);
+        await using var old = LocalCopy.Open(parts.Options.Data, static _ => { }, FolderName, parts.Options.Machine);
         var fork = parts.Guard.SharedWith(old);
         var records = 0L;
         foreach (var table in parts.Tables.Leaderless.Where(table => table.Created <= fork))

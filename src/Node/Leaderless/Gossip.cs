@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Routing;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Leaderless;
 
@@ -123,6 +124,7 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ta
         lock (_gate)
         {
             var both = (_known?.Facts ?? Stored(facts.Holders)).With(facts);
+            Invariant.Holds(_known is null || both.Covers(_known.Facts), "the facts of a replica only rise");
             if (_known is not null && both.Holders.Configuration != _known.Facts.Holders.Configuration)
             {
                 own.Attempts.MoveHorizon();

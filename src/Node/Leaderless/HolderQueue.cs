@@ -2,6 +2,7 @@ using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Routing;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Copies;
 using RaftCluster.StateMachine.Storage;
 
@@ -234,6 +235,7 @@ internal sealed class HolderQueue
     {
         lock (_gate)
         {
+            Invariant.Holds(ReferenceEquals(_underWay, taken), "one frame is under way to a replica on a channel");
             (_underWay, _isLate) = (null, false);
             for (var at = 0; answers is not null && at < taken.Count; at++)
             {

@@ -63,6 +63,9 @@ internal sealed record LeaderlessOptions(string Node, string Data)
     /// <summary>The stores that share the disk.</summary>
     public DiskBudget Budget { get; init; } = new();
 
+    /// <summary>The source of random ids, and the way to the disk.</summary>
+    public CopyMachine Machine { get; init; } = CopyMachine.Real;
+
     /// <summary>Takes them from a node's options.</summary>
     public static LeaderlessOptions Of(NodeOptions options, string data, NodeSpace? space) => new(options.Node, data)
     {

@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Leaderless;
 /// </summary>
 internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, Transition transition)
 {
-    private readonly ulong _start = (ulong)Random.Shared.NextInt64(1, long.MaxValue);
+    private readonly ulong _start = (ulong)parts.Options.Machine.NextId();
     private readonly RepeatAnnouncement _repeats = new(parts);
 
     /// <summary>The most versions of a row that writes may make.</summary>

@@ -86,11 +86,11 @@ internal sealed partial class LocalCopy
         return isRenewed;
     }
 
-    private static byte[] NewId() => BitConverter.GetBytes(Random.Shared.NextInt64(1, long.MaxValue));
+    private byte[] NewId() => BitConverter.GetBytes(_machine.NextId());
 
     /// <summary>The time in milliseconds, above 20 random bits.</summary>
-    private static ulong NewRunId() =>
-        (ulong)((TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds() << 20) | Random.Shared.NextInt64(1 << 20));
+    private ulong NewRunId() =>
+        (ulong)((_machine.Clock.GetUtcNow().ToUnixTimeMilliseconds() << 20) | _machine.Random.NextInt64(1 << 20));
 
     private void NoteDropped(long[] tables) => Note(_droppedName, MemoryMarshal.AsBytes(tables.AsSpan()).ToArray());
 

@@ -51,7 +51,7 @@ internal sealed partial class LocalCopy
     /// <summary>Notes that strays of a partition are about to be removed, and draws a new origin for it.</summary>
     public Task NoteRemovalAsync(long partition, long generation) => EnqueueAsync([], () => Note(
         CopyKey.NoteOf(partition),
-        [.. BitConverter.GetBytes(Random.Shared.NextInt64(1, long.MaxValue)), .. BitConverter.GetBytes(generation)]));
+        [.. NewId(), .. BitConverter.GetBytes(generation)]));
 
     /// <summary>Reads the records of several partitions in the order of their keys.</summary>
     public IReadOnlyList<KeptRow> ReadByKey(

@@ -10,6 +10,36 @@ internal sealed partial class LocalCopy
     /// <summary>An entry ends with the record that brings it to so many bytes.</summary>
     private const long MostPerEntry = 4 << 20;
 
+    /// <summary>Called under the lock.</summary>
+    private void WakeWriter()
+    {
+        if (_machine.ScheduleWrites is not { } schedule)
+        {
+            Monitor.Pulse(_gate);
+        }
+        else if (!_isScheduled)
+        {
+            _isScheduled = true;
+            schedule(RunOnce);
+        }
+    }
+
+    /// <summary>One turn of <see cref="Run"/>, for a machine that gives the writer no thread.</summary>
+    private void RunOnce()
+    {
+        var taken = new List<CopyWrites>();
+        _isScheduled = false;
+        if (Take(taken))
+        {
+            Write(taken);
+        }
+
+        if (_stopping && !_isScheduled)
+        {
+            _stopped.TrySetResult();
+        }
+    }
+
     private void Run()
     {
         var taken = new List<CopyWrites>();

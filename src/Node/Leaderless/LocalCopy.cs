@@ -25,10 +25,10 @@ internal sealed partial class LocalCopy : IAsyncDisposable
     private static readonly byte[] _factsName = "facts"u8.ToArray();
     private static readonly Task<ReadOnlyMemory<byte>[]> _nothing = Task.FromResult<ReadOnlyMemory<byte>[]>([]);
 
-    private readonly SegmentedLog _log;
+    private readonly IRaftLog _log;
     private readonly CopyStore _store;
     private readonly Action<StorageException> _failed;
-    private readonly Thread _thread;
+    private readonly CopyMachine _machine;
     private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly object _gate = new();
     private readonly Queue<CopyWrites> _waiting = new();
@@ -36,23 +36,27 @@ internal sealed partial class LocalCopy : IAsyncDisposable
     private volatile CopiedTables _tables = CopiedTables.None;
     private long _waitingBytes;
     private bool _stopping;
+    private bool _isScheduled;
 
-    private LocalCopy(SegmentedLog log, CopyStore store, Action<StorageException> failed)
+    private LocalCopy(IRaftLog log, CopyStore store, Action<StorageException> failed, CopyMachine machine)
     {
         (_log, _store, _failed) = (log, store, failed);
         _gaps = new KeyGaps(WritesIn);
-        _thread = new Thread(Run) { IsBackground = true, Name = "leaderless" };
+        _machine = machine;
     }
 
     /// <summary>Opens the copy in a data folder, or makes one there.</summary>
     /// <param name="data">The data folder.</param>
     /// <param name="failed">Told that the store can't go on: the process must end.</param>
     /// <param name="name">The name of its folder.</param>
+    /// <param name="machine">What it runs on; null for the real one.</param>
     /// <exception cref="StorageException">The store or its log can't be used.</exception>
-    public static LocalCopy Open(string data, Action<StorageException> failed, string name = FolderName)
+    public static LocalCopy Open(
+        string data, Action<StorageException> failed, string name = FolderName, CopyMachine? machine = null)
     {
+        machine ??= CopyMachine.Real;
         var (folder, isOpen) = (Path.Combine(data, name), false);
-        var log = SegmentedLog.Open(
+        var log = machine.OpenLog?.Invoke(Path.Combine(folder, "log")) ?? SegmentedLog.Open(
             Path.Combine(folder, "log"),
             new SegmentedLogOptions { SegmentBytes = SegmentBytes, MemoryBytes = 1 << 20 },
             (code, why) =>
@@ -73,13 +77,17 @@ internal sealed partial class LocalCopy : IAsyncDisposable
                 Path.Combine(folder, "rows"),
                 new RowStoreOptions { BlockCacheBytes = cache, WriteBufferBytes = 16 << 20, BackgroundJobs = 1 });
             Replay(folder, log, store);
-            var copy = new LocalCopy(log, store, failed);
+            var copy = new LocalCopy(log, store, failed, machine);
             copy.Begin();
 #if CHAOS
             copy.Origin = StateMachine.Mutant.Is(StateMachine.Mutant.OriginOutlivesStore) ? CopyRecord.HashOf(System.Text.Encoding.UTF8.GetBytes(data)) : copy.Origin;
 #endif
             Volatile.Write(ref isOpen, true);
-            copy._thread.Start();
+            if (machine.ScheduleWrites is null)
+            {
+                new Thread(copy.Run) { IsBackground = true, Name = "leaderless" }.Start();
+            }
+
             return copy;
         }
         catch
@@ -187,7 +195,7 @@ internal sealed partial class LocalCopy : IAsyncDisposable
             {
                 _waiting.Enqueue(waits);
                 _waitingBytes += bytes;
-                Monitor.Pulse(_gate);
+                WakeWriter();
                 return;
             }
         }
@@ -201,7 +209,7 @@ internal sealed partial class LocalCopy : IAsyncDisposable
         lock (_gate)
         {
             _stopping = true;
-            Monitor.Pulse(_gate);
+            WakeWriter();
         }
 
         await _stopped.Task;
@@ -210,7 +218,7 @@ internal sealed partial class LocalCopy : IAsyncDisposable
         _store.Dispose();
     }
 
-    private static void Replay(string folder, SegmentedLog log, CopyStore store)
+    private static void Replay(string folder, IRaftLog log, CopyStore store)
     {
         const int most = 8 << 20;
         if (store.Applied > log.LastIndex || store.Applied + 1 < log.FirstIndex)

@@ -22,8 +22,8 @@ internal sealed class LostTables(CopyParts parts, IStateMachine store)
     /// <summary>Saves their rows and drops them, before a new table gets one of their revisions.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        limit.CancelAfter(_timeout);
+        using var timeout = new CancellationTokenSource(_timeout, parts.Time);
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(stop, timeout.Token);
         if (!await parts.Options.CatchUp!(limit.Token).ConfigureAwait(false))
         {
             return;

@@ -226,7 +226,7 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
         {
             return File.Exists(Path.Combine(folder, DamagedName))
                 ? throw new StorageException(folder, StorageFault.Corrupt, "its rows turned out damaged while they were in use")
-                : LocalCopy.Open(options.Data, Fail);
+                : LocalCopy.Open(options.Data, Fail, machine: options.Machine);
         }
         catch (StorageException damaged) when (damaged.Fault == StorageFault.Corrupt && holders.Holders.Nodes.Length > 1)
         {
@@ -238,7 +238,7 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
     {
         var aside = SetAside(folder);
         LogSetAside(logger, reason, aside);
-        return LocalCopy.Open(options.Data, Fail);
+        return LocalCopy.Open(options.Data, Fail, machine: options.Machine);
     }
 
     private void SaveLost(LocalCopy copy, long table)

@@ -1,4 +1,5 @@
 using System.Numerics;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Leaderless;
 
@@ -43,7 +44,8 @@ internal abstract class Round(Quorum quorum, int awaited = -1) : TaskCompletionS
     protected int Count(int copy, bool isDone)
     {
         var done = isDone ? BitOperations.PopCount(Interlocked.Or(ref _done, 1ul << copy)) + 1 : 0;
-        Interlocked.Or(ref _ended, 1ul << copy);
+        var endedBefore = Interlocked.Or(ref _ended, 1ul << copy);
+        Invariant.Holds((endedBefore & (1ul << copy)) == 0, "a replica counts once in a quorum");
         Decide();
         return done;
     }

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Copies;
 using RaftCluster.StateMachine.Storage;
 using RaftCluster.StateMachine.Storage.Copies;
@@ -36,6 +37,7 @@ internal sealed class TombstoneSweep(CopyParts parts, CopyServer server)
             return;
         }
 
+        Invariant.Holds(_markedIn <= parts.Gossip.Facts.Generation, "only a generation that has begun is required");
         parts.Gossip.Raise(parts.Gossip.Facts with { LeastGeneration = _markedIn });
         var first = tables.First().Created;
         var now = AwaitsFormerDisks() ? null : await PingAsync(all, first, stop).ConfigureAwait(false);

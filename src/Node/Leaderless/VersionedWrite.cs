@@ -1,5 +1,6 @@
 using System.Text.Json;
 using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Copies;
 using RaftCluster.StateMachine.Versions;
 using RaftCluster.StateMachine.Versions.Merging;
@@ -77,6 +78,9 @@ internal readonly record struct VersionedWrite(
         {
             time = Math.Max(BeganAt, latest + 1);
         }
+
+        // A stored row may have any time, also the last one.
+        Invariant.Holds(time > latest || latest == long.MaxValue, "a write is later than all that it has read");
 
 #if CHAOS
         time = StateMachine.Mutant.Is(StateMachine.Mutant.StampWithoutAsking) ? StateMachine.Mutant.LocalClock() : time;

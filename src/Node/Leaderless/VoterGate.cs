@@ -23,8 +23,8 @@ internal sealed class VoterGate(CopyParts parts, CopyServer server)
         var all = parts.Gossip.Holders;
         var staying = all.Nodes.Remove(node);
         var newest = parts.Tables.OfVoters.Max(table => table.Created);
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limit.CancelAfter(_timeLimit);
+        using var timeout = new CancellationTokenSource(_timeLimit, parts.Time);
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation, timeout.Token);
         var ready = isAlive ? AwaitAsync(node, CopyRequest.About(CopyQuestion.Prepare, newest), limit.Token) : Task.FromResult(true);
 
         // Majorities overlap across one change only. So a majority must have all that was acknowledged before the last one.
@@ -66,8 +66,8 @@ internal sealed class VoterGate(CopyParts parts, CopyServer server)
             return null;
         }
 
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limit.CancelAfter(_timeLimit);
+        using var timeout = new CancellationTokenSource(_timeLimit, parts.Time);
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation, timeout.Token);
         var ping = CopyRequest.About(CopyQuestion.Ping, table.Created);
         return await AwaitAsync(node, ping, limit.Token, answer => !PingReply.Of(answer).OwesRows).ConfigureAwait(false)
             ? null

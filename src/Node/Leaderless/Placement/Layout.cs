@@ -39,6 +39,21 @@ internal sealed record Layout(long Step, ImmutableArray<Disk> Holders, Immutable
     /// <summary>The fewest holders that share a disk with every majority.</summary>
     public int Half => (Holders.Length + 1) / 2;
 
+    /// <summary>
+    /// Whether it may replace another in a step: it is unchanged, it keeps the holders, or it ends their move.
+    /// </summary>
+    public bool Follows(Layout before, long step)
+    {
+#if CHAOS
+        if (StateMachine.Mutant.Is(StateMachine.PlacementMutants.SwitchWithoutJoint))
+        {
+            return true;
+        }
+
+#endif
+        return this == before || (Step == step && (Holders == before.Holders || Holders == before.Next));
+    }
+
     /// <summary>The same for counting answers, on the node with a disk.</summary>
     public HolderSet SeenBy(Disk own)
     {

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Copies;
 
 namespace RaftCluster.Node.Leaderless;
@@ -110,6 +111,9 @@ internal sealed partial class Mover(CopyParts parts, CopyServer server, DiskSurv
             return Array.Exists(layouts, layout => layout.IsMoving);
         }
 
+        Invariant.Holds(
+            layouts.Zip(known.Partitions).All(pair => pair.First.Follows(pair.Second, step)),
+            "a partition gets other holders only at the end of a move to them");
         var next = known with { Version = step, Partitions = [.. layouts] };
         var isDone = await parts.Layouts.Rows.WriteAsync(table, row, next, stop).ConfigureAwait(false);
         if (isDone)

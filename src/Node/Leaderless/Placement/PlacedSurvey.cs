@@ -56,7 +56,7 @@ internal sealed class PlacedSurvey(CopyParts parts, CopyServer server)
     /// <returns>For each member that holds any, the sum over the partitions that it has compared.</returns>
     public async Task<(string Node, Compared Result)[]> CompareAsync(Table table, CancellationToken stop)
     {
-        var (layout, ticket) = (parts.Layouts.Of(table.Created), Random.Shared.NextInt64());
+        var (layout, ticket) = (parts.Layouts.Of(table.Created), parts.Options.Machine.NextId());
         var layouts = layout?.Partitions ?? [];
         var all = layouts.SelectMany(one => one.Holders).Distinct().ToList();
         var answering = await AnsweringAsync(table, all, stop).ConfigureAwait(false);

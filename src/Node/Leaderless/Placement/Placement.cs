@@ -216,7 +216,8 @@ internal sealed class Placement(CopyParts parts, DiskSurvey disks, PlacedSurvey 
             var nodes = known.Partitions.Where(IsLost).SelectMany(layout => layout.All).Except(answering)
                 .Select(disk => disk.Node).Distinct();
             losses = [.. nodes.Select(node => AcceptedLoss.Of(
-                table.Created, node, answering.FirstOrDefault(disk => disk.Node == node).Id, step))];
+                parts.Options.Machine, table.Created, node,
+                answering.FirstOrDefault(disk => disk.Node == node).Id, step))];
             var partitions = known.Partitions.Select((layout, at) => IsLost(layout) ? Rest(layout, at, step) : layout);
             return known with { Partitions = [.. partitions] };
         }

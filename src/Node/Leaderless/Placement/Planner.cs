@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.IO.Hashing;
 using System.Text;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Leaderless;
 
@@ -140,6 +141,9 @@ internal sealed class Planner
 
     private void Give(int partition, int member)
     {
+        Invariant.Holds(
+            _holders[partition].Count < Copies && !_holders[partition].Contains(member),
+            "a partition has at most n holders, and each is another member");
         _holders[partition].Add(member);
         _held[member].Add(partition);
     }

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Copies;
 using RaftCluster.StateMachine.Storage.Copies;
 
@@ -108,6 +109,7 @@ internal sealed class Strays(CopyParts parts)
     private async Task<bool> DeliverAsync(
         LocalCopy copy, long partition, HolderSet holders, ulong reached, CancellationToken stop)
     {
+        Invariant.Holds(holders.Own < 0, "a holder never hands its own partition over as strays");
         var targets = Enumerable.Range(0, holders.Nodes.Length).Where(at => (reached & (1ul << at)) != 0);
         var removes = reached == HolderSet.First(holders.Nodes.Length);
         for (var left = PlaceRange.Of(partition); !left.IsEmpty && parts.HoldersOf(partition).Step == holders.Step;)

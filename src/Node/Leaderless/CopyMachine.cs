@@ -1,0 +1,28 @@
+using RaftCluster.Node.Consensus.Log;
+
+namespace RaftCluster.Node.Leaderless;
+
+/// <summary>
+/// What a replica takes from its machine, beside the cluster's clock. A simulation replaces all of it, so that a seed
+/// repeats a run.
+/// </summary>
+internal sealed record CopyMachine
+{
+    /// <summary>The machine that this process runs on.</summary>
+    public static CopyMachine Real { get; } = new();
+
+    /// <summary>Draws the ids of disks, runs and jobs.</summary>
+    public Random Random { get; init; } = Random.Shared;
+
+    /// <summary>The machine's own clock, which orders the runs of a folder.</summary>
+    public TimeProvider Clock { get; init; } = TimeProvider.System;
+
+    /// <summary>Opens a replica's log in a folder; null for a <see cref="SegmentedLog"/>.</summary>
+    public Func<string, IRaftLog>? OpenLog { get; init; }
+
+    /// <summary>Runs a batch of a replica's writes later; null gives each replica a thread for them.</summary>
+    public Action<Action>? ScheduleWrites { get; init; }
+
+    /// <summary>Draws an id, which is never 0.</summary>
+    public long NextId() => Random.NextInt64(1, long.MaxValue);
+}
