@@ -1,4 +1,6 @@
 using RaftCluster.Node.Consensus.Log;
+using RaftCluster.StateMachine.Storage;
+using RaftCluster.StateMachine.Storage.Copies;
 
 namespace RaftCluster.Node.Leaderless;
 
@@ -19,6 +21,9 @@ internal sealed record CopyMachine
 
     /// <summary>Opens a replica's log in a folder; null for a <see cref="SegmentedLog"/>.</summary>
     public Func<string, IRaftLog>? OpenLog { get; init; }
+
+    /// <summary>Opens a replica's store in a folder.</summary>
+    public Func<string, RowStoreOptions, CopyStore> OpenStore { get; init; } = CopyStore.Open;
 
     /// <summary>Runs a batch of a replica's writes later; null gives each replica a thread for them.</summary>
     public Action<Action>? ScheduleWrites { get; init; }

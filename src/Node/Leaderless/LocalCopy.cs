@@ -73,7 +73,7 @@ internal sealed partial class LocalCopy : IAsyncDisposable
         try
         {
             var cache = MemoryPlan.OfProcess.ReplicaCache;
-            store = CopyStore.Open(
+            store = machine.OpenStore(
                 Path.Combine(folder, "rows"),
                 new RowStoreOptions { BlockCacheBytes = cache, WriteBufferBytes = 16 << 20, BackgroundJobs = 1 });
             Replay(folder, log, store);

@@ -1,0 +1,86 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Transport;
+
+namespace RaftCluster.Tests.Simulation;
+
+/// <summary>Carries frames between processes. Each direction between two nodes can be cut or slow by itself.</summary>
+internal sealed class Network(World world)
+{
+    private readonly Dictionary<(SimulatedNode From, SimulatedNode To), TimeSpan> _cutUntil = [];
+    private readonly Dictionary<(SimulatedNode From, SimulatedNode To), (TimeSpan Until, double MaxMs)> _slow = [];
+    private readonly double _usualMaxMs = world.Pick<double>([1, 5, 30]);
+
+    public void Cut(SimulatedNode from, SimulatedNode to, TimeSpan time) => _cutUntil[(from, to)] = world.Now + time;
+
+    /// <summary>Delays frames, also beyond the time for which their sender waits.</summary>
+    public void Slow(SimulatedNode from, SimulatedNode to, TimeSpan time, double maxMs) =>
+        _slow[(from, to)] = (world.Now + time, maxMs);
+
+    public void Heal()
+    {
+        _cutUntil.Clear();
+        _slow.Clear();
+    }
+
+    /// <summary>Whether frames pass in both directions.</summary>
+    public bool Joins(SimulatedNode one, SimulatedNode other) => !IsCut(one, other) && !IsCut(other, one);
+
+    public ICopyLink Link(NodeProcess from, SimulatedNode to) => new CopyLink(this, from, to);
+
+    private bool IsCut(SimulatedNode from, SimulatedNode to) => _cutUntil.GetValueOrDefault((from, to)) > world.Now;
+
+    private TimeSpan Latency(SimulatedNode from, SimulatedNode to) =>
+        _slow.GetValueOrDefault((from, to)) is var slow && slow.Until > world.Now
+            ? world.Between(5, slow.MaxMs)
+            : world.Between(0.1, _usualMaxMs);
+
+    /// <returns>The whole frame of the response; null when none came in time.</returns>
+    private Task<byte[]?> CallAsync(NodeProcess from, SimulatedNode to, PeerChannel channel, byte[] body, TimeSpan limit)
+    {
+        var response = new TaskCompletionSource<byte[]?>();
+        var target = to.Process;
+        from.Time.After(limit, () => response.TrySetResult(null));
+        if (from.Time.HasEnded || IsCut(from.Host, to))
+        {
+            return response.Task;
+        }
+
+        world.Record(body);
+        if (target is null)
+        {
+            Respond(null);
+        }
+        else
+        {
+            target.Time.After(Latency(from.Host, to), () => world.Start(async () =>
+            {
+                var frame = await target.AnswerAsync(channel, body);
+                Respond(target.Time.HasEnded ? null : frame);
+            }));
+        }
+
+        return response.Task;
+
+        void Respond(byte[]? frame)
+        {
+            if (!IsCut(to, from.Host))
+            {
+                world.Record(frame);
+                from.Time.After(Latency(to, from.Host), () => response.TrySetResult(frame));
+            }
+        }
+    }
+
+    private sealed class CopyLink(Network network, NodeProcess from, SimulatedNode to) : ICopyLink
+    {
+        public async ValueTask<TReply> AskCopyAsync<TReply>(
+            PeerChannel channel, ReadOnlyMemory<byte> frame, Func<ReadOnlyMemory<byte>, TReply> read, TimeSpan limit,
+            CancellationToken token)
+        {
+            var response = await network.CallAsync(from, to, channel, frame[Frame.HeadLength..].ToArray(), limit);
+            return response is null
+                ? throw new PeerUnavailableException("no response")
+                : read(response.AsMemory(Frame.HeadLength));
+        }
+    }
+}

@@ -1,0 +1,103 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Tests.Simulation;
+
+/// <summary>Changes the members, their weights and the tables' <c>n</c>, whatever faults there are.</summary>
+internal sealed class Operators(SimulatedCluster cluster, World world)
+{
+    private static readonly TimeSpan _patience = TimeSpan.FromSeconds(15);
+
+    /// <summary>Makes one change after the other, for ever.</summary>
+    public async Task RunAsync()
+    {
+        Func<Task>[] changes = [JoinAsync, ChangeVoteAsync, ChangeVoteAsync, RemoveAsync, WeighAsync, SetCopiesAsync];
+        var maxPauseMs = world.Pick<double>([3000, 20_000]);
+        while (true)
+        {
+            await world.DelayAsync(500, maxPauseMs);
+            await cluster.RequestAsync(world.Pick(changes));
+        }
+    }
+
+    /// <summary>Asks once to add a node with an empty log, and has it start if that is done.</summary>
+    public async Task<bool> AddAsync(SimulatedNode node)
+    {
+        node.RecoversAt = world.Now;
+        if (!await cluster.Log.ChangeAsync(new MemberChange.Add(node.Member, Promotion.Manual)))
+        {
+            return false;
+        }
+
+        node.Learn(cluster.Log.Committed);
+        node.DownUntil = TimeSpan.Zero;
+        return true;
+    }
+
+    private async Task JoinAsync()
+    {
+        if (cluster.Members.Count < SimulatedCluster.MaxMembers && cluster.Log.ReadyLeader is not null)
+        {
+            var node = cluster.AddMachine();
+            await RepeatAsync($"add {node}", () => AddAsync(node));
+        }
+    }
+
+    private Task ChangeVoteAsync()
+    {
+        var node = world.Pick(cluster.Members);
+        var role = cluster.Log.Voters.Contains(node) ? MemberRole.Learner : MemberRole.Voter;
+        var change = new MemberChange.Alter(node.Name) { Role = role };
+        return role == MemberRole.Voter || LeavesTwoVoters(node)
+            ? RepeatAsync($"make {node} a {role}", () => cluster.Log.ChangeAsync(change))
+            : Task.CompletedTask;
+    }
+
+    private Task RemoveAsync()
+    {
+        var node = world.Pick(cluster.Members);
+        return LeavesTwoVoters(node) && LeavesTwoWeights(node)
+            ? RepeatAsync($"remove {node}", () => cluster.Log.ChangeAsync(new MemberChange.Remove(node.Name)))
+            : Task.CompletedTask;
+    }
+
+    private async Task WeighAsync()
+    {
+        var (node, weight) = (world.Pick(cluster.Members), world.Pick<int>([0, 0, 100, 400]));
+        if (cluster.Log.ReadyLeader is { } leader && (weight > 0 || LeavesTwoWeights(node))
+            && leader.Node.Tables.Placed.Count > 0 && leader.Node.Placement.RefuseWeight(node.Name, weight) is null)
+        {
+            world.Note($"an operator gives {node} the weight {weight}");
+            await leader.ServeAsync(token => leader.Node.Placement.SetAsync(node.Name, zone: null, weight, token));
+        }
+    }
+
+    private Task SetCopiesAsync()
+    {
+        if (world.Pick(cluster.Tables) is { Copies: > 0 } table && cluster.Log.ReadyLeader is { } leader)
+        {
+            table.Copies = Math.Max(2, Math.Min(world.Random.Next(2, 5), leader.Node.Placement.Able));
+            world.Note($"an operator changes {table}");
+            cluster.Log.Commit(leader.Host, EntryCodec.EncodeTransaction(Transaction.Of(table.Definition())));
+        }
+
+        return Task.CompletedTask;
+    }
+
+    /// <summary>With two replicas of each row, one disk may be lost.</summary>
+    private bool LeavesTwoVoters(SimulatedNode without) => cluster.Log.Voters.Count(voter => voter != without) >= 2;
+
+    private bool LeavesTwoWeights(SimulatedNode without) => cluster.Log.ReadyLeader is { } leader
+        && cluster.Members.Count(
+            node => node != without && leader.Node.Placement.Settings.CandidateOf(node.Name).Weight > 0) >= 2;
+
+    private async Task RepeatAsync(string what, Func<Task<bool>> attempt)
+    {
+        world.Note($"an operator asks to {what}");
+        var deadline = world.Now + _patience;
+        while (!await attempt() && world.Now < deadline && !cluster.IsQuiet)
+        {
+            await world.DelayAsync(20, 300);
+        }
+    }
+}
