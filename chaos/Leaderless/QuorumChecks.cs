@@ -4,7 +4,7 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Leaderless;
 
-/// <summary>The promises of docs/leaderless.md for each pair of quorums. No value is written twice.</summary>
+/// <summary>The promises of docs/replicate/leaderless.md for each pair of quorums. No value is written twice.</summary>
 internal static class QuorumChecks
 {
     /// <summary>Majorities. A write to one copy counts as unfinished: reads may miss it until one of them has shown it.</summary>

@@ -11,5 +11,5 @@ data:
   RAFT_LOG_FORMAT: json
   # The pod's own address is nobody else's business: others come through the node's service.
   RAFT_LISTEN: 0.0.0.0
-  # Nothing is encrypted or authenticated: network-policy.yaml says who may come. docs/security.md has what takes its place.
+  # Nothing is encrypted or authenticated: network-policy.yaml says who may come. docs/operate/security.md has what takes its place.
   RAFT_INSECURE: "true"

@@ -3,7 +3,7 @@
 #   kubectl create namespace raftcluster
 #   kubectl apply -k deploy/kubernetes
 #
-# Say which registry your image is in: deploy/node.dockerfile makes it. More: docs/install.md.
+# Say which registry your image is in: deploy/node.dockerfile makes it. More: docs/start/install.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: raftcluster

@@ -5,10 +5,12 @@ using RaftCluster.Node.Http;
 
 namespace RaftCluster.Tests.Documentation;
 
-/// <summary><c>docs/api.md</c> has every route, header and problem of the program, and an example of each.</summary>
+/// <summary>
+/// <c>docs/reference/api.md</c> has every route, header and problem of the program, and an example of each.
+/// </summary>
 public sealed partial class ApiPageTests
 {
-    private static readonly Page _page = Page.Read("docs/api.md");
+    private static readonly Page _page = Page.Read("docs/reference/api.md");
 
     private static readonly string[] _routes =
     [

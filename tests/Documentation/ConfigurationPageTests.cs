@@ -11,7 +11,7 @@ namespace RaftCluster.Tests.Documentation;
 /// <summary>The pages that list options and exit codes say what the programs do.</summary>
 public sealed partial class ConfigurationPageTests
 {
-    private static readonly Page _page = Page.Read("docs/configuration.md");
+    private static readonly Page _page = Page.Read("docs/reference/configuration.md");
 
     /// <summary>What an option needs beside it.</summary>
     private static readonly Dictionary<string, string[]> _companions = new()
@@ -87,7 +87,7 @@ public sealed partial class ConfigurationPageTests
     [Fact]
     public void Every_exit_code_of_raftctl_is_listed() => Assert.Equal(
         ExitCodes.All.Select(known => (known.Code, known.Meaning)),
-        Page.Read("docs/raftctl.md").Rows().Where(row => Number().IsMatch(row[0]))
+        Page.Read("docs/reference/raftctl.md").Rows().Where(row => Number().IsMatch(row[0]))
             .Select(row => (int.Parse(row[0], CultureInfo.InvariantCulture), row[1])));
 
     private static IEnumerable<int> Codes(Page page) =>

@@ -16,7 +16,7 @@ public sealed class LanguagesPageTests(SharedCluster shared) : SharedClusterTest
     {
         var folders = Environment.GetEnvironmentVariable("PATH")!.Split(Path.PathSeparator);
         Assert.SkipUnless(folders.Any(folder => File.Exists(Path.Combine(folder, program))), $"needs {program}");
-        var code = Page.Read("docs/languages.md").Text.Split($"```{language}\n")[1].Split("```")[0];
+        var code = Page.Read("docs/develop/languages.md").Text.Split($"```{language}\n")[1].Split("```")[0];
         var nodes = $"RAFT_ENDPOINTS=http://127.0.0.1:{FreePorts.Find(1)[0]},{Cluster.Endpoints}";
 
         Assert.Equal("hello", (await Tool.RunAsync("env", [nodes, program, option], code)).Trim());

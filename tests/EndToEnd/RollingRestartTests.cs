@@ -20,7 +20,7 @@ public sealed class RollingRestartTests(SharedCluster shared) : SharedClusterTes
         await using (var writers = Writers.Start(Cluster, ledger, "w", count: 4))
         {
             await writers.ProgressAsync(50);
-            // docs/failover.md promises an election at most: a node that has ended is started again only once the others took more writes.
+            // docs/operate/failover.md promises an election at most: a node that has ended is started again only once the others took more writes.
             supervisor = SuperviseAsync(supervising.Token, () => writers.ProgressAsync(50));
             (code, said) = await RestartAsync("--exec", "kill -TERM {pid}", "--yes", "--json");
             Assert.True(code == 0, said);

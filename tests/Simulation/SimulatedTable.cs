@@ -4,7 +4,7 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Tests.Simulation;
 
-/// <summary>The quorums with which clients use a table. Each has its line in docs/leaderless.md.</summary>
+/// <summary>The quorums with which clients use a table. Each has its line in docs/replicate/leaderless.md.</summary>
 internal enum Promise
 {
     /// <summary>Majorities: each row is linearizable.</summary>

@@ -5,7 +5,7 @@ using static RaftCluster.Tests.StateMachine.Entries;
 
 namespace RaftCluster.Tests.StateMachine;
 
-/// <summary>What docs/formats/store.md says, in bytes.</summary>
+/// <summary>What docs/internals/formats/store.md says, in bytes.</summary>
 public sealed class StoreFormatTests : IDisposable
 {
     private readonly TemporaryFolder _folder = new();

@@ -4,7 +4,10 @@ using RaftCluster.Node.Consensus.Transport;
 
 namespace RaftCluster.Node.Consensus.Configurations;
 
-/// <summary>A configuration in bytes: in a log entry, with a snapshot, and on disk. docs/formats/configuration.md describes it.</summary>
+/// <summary>
+/// A configuration in bytes: in a log entry, with a snapshot, and on disk. docs/internals/formats/configuration.md
+/// describes it.
+/// </summary>
 internal static class ConfigurationCodec
 {
     private const byte Format = 4;

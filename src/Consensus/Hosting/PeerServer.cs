@@ -182,7 +182,7 @@ internal sealed partial class PeerServer(
         {
             _ when identity.Protocols.With(hello.Protocols) is null =>
                 $"{identity.NodeId} speaks {identity.Protocols}, and {hello.From} {hello.Protocols}: "
-                + "nodes of two neighbouring versions work together, docs/upgrade.md",
+                + "nodes of two neighbouring versions work together, docs/operate/upgrade.md",
             _ when hello.ClusterId != identity.ClusterId =>
                 $"{identity.NodeId} is of cluster {identity.ClusterId:x16}, not {hello.ClusterId:x16}",
             _ when hello.To != identity.NodeId => $"this address is {identity.NodeId}'s, not {hello.To}'s",

@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Consensus.Log;
 
 /// <summary>
 /// The Raft log in append-only files of checksummed records. Appenders put entries into memory and return; one thread
-/// writes all that has gathered and syncs it once. The files' format is in docs/formats/log.md.
+/// writes all that has gathered and syncs it once. The files' format is in docs/internals/formats/log.md.
 /// </summary>
 public sealed partial class SegmentedLog : IRaftLog
 {

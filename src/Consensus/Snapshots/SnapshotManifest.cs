@@ -31,7 +31,7 @@ internal sealed record SnapshotManifest(
     /// <param name="offset">Where in the file.</param>
     public long BytesBefore(int file, long offset) => Files.Take(file).Sum(whole => whole.Length) + offset;
 
-    /// <summary>As it travels, and as a receiver keeps it: docs/formats/peer.md.</summary>
+    /// <summary>As it travels, and as a receiver keeps it: docs/internals/formats/peer.md.</summary>
     public byte[] Encode()
     {
         var names = Files.Select(file => Encoding.UTF8.GetBytes(file.Name)).ToArray();

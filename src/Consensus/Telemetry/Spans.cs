@@ -1,6 +1,9 @@
 namespace RaftCluster.Node.Consensus.Telemetry;
 
-/// <summary>Every span that a node makes, by its name. <c>docs/tracing.md</c> is tested against this list and <see cref="SpanAttributes"/>.</summary>
+/// <summary>
+/// Every span that a node makes, by its name. <c>docs/operate/tracing.md</c> is tested against this list and <see
+/// cref="SpanAttributes"/>.
+/// </summary>
 internal static class Spans
 {
     /// <summary>On a node that does not lead: a request is sent to the leader, up to its answer.</summary>

@@ -5,7 +5,9 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Transport;
 
-/// <summary>The frames by which a follower has the leader propose; docs/formats/peer.md lists their bodies.</summary>
+/// <summary>
+/// The frames by which a follower has the leader propose; docs/internals/formats/peer.md lists their bodies.
+/// </summary>
 internal static class ForwardingFrames
 {
     private const int BatchHeadLength = 8 + 4;

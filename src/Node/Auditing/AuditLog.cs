@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Auditing;
 
 /// <summary>
 /// Who asked this node for what, and what came of it. An action is written before it is begun and again when it is over: one that
-/// can't be written is not begun, and one that has no second line was cut off. docs/audit.md has the lines.
+/// can't be written is not begun, and one that has no second line was cut off. docs/operate/audit.md has the lines.
 /// </summary>
 /// <param name="path">The file.</param>
 /// <param name="size">At how many bytes it is full.</param>

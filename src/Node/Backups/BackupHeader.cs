@@ -7,7 +7,7 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Backups;
 
-/// <summary>What a backup says of itself: docs/formats/backup.md.</summary>
+/// <summary>What a backup says of itself: docs/internals/formats/backup.md.</summary>
 internal sealed record BackupHeader
 {
     /// <summary>A backup that needs no other.</summary>

@@ -21,7 +21,7 @@ internal readonly record struct AcceptedLoss(long Id, long Table, string Node, u
         ImmutableArray<AcceptedLoss> one, ImmutableArray<AcceptedLoss> other) =>
         other.IsEmpty || other.All(one.Contains) ? one : [.. one.Union(other).OrderBy(loss => loss.Id)];
 
-    /// <summary>Writes a list, as docs/formats/copies.md describes.</summary>
+    /// <summary>Writes a list, as docs/internals/formats/copies.md describes.</summary>
     public static void Write(BinaryWriter writer, ImmutableArray<AcceptedLoss> losses)
     {
         writer.Write((long)losses.Length);

@@ -50,7 +50,7 @@ internal sealed record CopyFacts(CopyHolders Holders, long Generation = 0, long 
     public bool Covers(CopyFacts other) => Holders.Configuration >= other.Holders.Configuration
         && Generation >= other.Generation && LeastGeneration >= other.LeastGeneration && Floor >= other.Floor;
 
-    /// <summary>Writes them, as docs/formats/copies.md describes.</summary>
+    /// <summary>Writes them, as docs/internals/formats/copies.md describes.</summary>
     public byte[] Encode()
     {
         using var bytes = new MemoryStream();

@@ -4,7 +4,7 @@ using RaftCluster.Node.Consensus.Transport;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>The frames between copies; docs/formats/peer.md lists their bodies.</summary>
+/// <summary>The frames between copies; docs/internals/formats/peer.md lists their bodies.</summary>
 internal static class CopyFrames
 {
     private const int LeastRequest = 1 + 2 + 8 + 4;

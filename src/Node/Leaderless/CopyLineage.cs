@@ -102,7 +102,7 @@ internal sealed record CopyLineage(ulong History, ImmutableArray<Ancestor> Ances
         DurableFile.Replace(Path.Combine(data, FileName), bytes.ToArray());
     }
 
-    /// <summary>Writes it, as docs/formats/copies.md describes.</summary>
+    /// <summary>Writes it, as docs/internals/formats/copies.md describes.</summary>
     public void Write(BinaryWriter writer)
     {
         writer.Write(History);

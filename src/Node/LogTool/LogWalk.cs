@@ -19,7 +19,7 @@ internal readonly record struct Replaced(long First, long Last, long FirstTerm, 
 internal sealed record LogStep(LogFinding Finding, long? Index, Replaced? Replaces = null);
 
 /// <summary>
-/// Follows a log's records in the order of writing and holds them to the rules of docs/formats/log.md, as a node does at
+/// Follows a log's records in the order of writing and holds them to the rules of docs/internals/formats/log.md, as a node does at
 /// its start; but after damage it goes on where it can.
 /// </summary>
 internal sealed class LogWalk

@@ -84,7 +84,7 @@ internal sealed record CertificateSet(
             _ = chain.ChainPolicy.ApplicationPolicy.Add(use);
         }
 
-        // A key that was stolen is shut out by another CA: docs/security.md.
+        // A key that was stolen is shut out by another CA: docs/operate/security.md.
         chain.ChainPolicy.RevocationMode = X509RevocationMode.NoCheck;
         chain.ChainPolicy.DisableCertificateDownloads = true;
         return chain.Build(certificate) ? [] : chain.ChainStatus;

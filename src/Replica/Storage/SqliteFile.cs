@@ -5,7 +5,7 @@ namespace RaftCluster.Replica.Storage;
 /// <summary>A device's SQLite file and its prepared statements. For one thread at a time.</summary>
 internal sealed class SqliteFile : IDisposable
 {
-    /// <summary>The file's <c>user_version</c>; docs/formats/replica.md describes it.</summary>
+    /// <summary>The file's <c>user_version</c>; docs/internals/formats/replica.md describes it.</summary>
     public const int Format = 1;
 
     /// <summary>The file's <c>application_id</c>: "RaCl".</summary>

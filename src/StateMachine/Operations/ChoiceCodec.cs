@@ -3,7 +3,10 @@ using RaftCluster.StateMachine.Json;
 
 namespace RaftCluster.StateMachine;
 
-/// <summary>Conditions and two branches, as a transaction and a nested one hold them; docs/formats/entry.md lists the bytes.</summary>
+/// <summary>
+/// Conditions and two branches, as a transaction and a nested one hold them; docs/internals/formats/entry.md lists the
+/// bytes.
+/// </summary>
 internal static class ChoiceCodec
 {
     private const byte OfRange = 0x80;

@@ -34,7 +34,9 @@ internal enum OperationKind : byte
     ForgetDevice = 131,
 }
 
-/// <summary>An operation in an entry: its kind, then its own bytes, which docs/formats/entry.md lists.</summary>
+/// <summary>
+/// An operation in an entry: its kind, then its own bytes, which docs/internals/formats/entry.md lists.
+/// </summary>
 internal static class OperationCodec
 {
     public static void Write(ByteWriter writer, Operation operation)

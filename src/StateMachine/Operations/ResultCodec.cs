@@ -23,7 +23,9 @@ internal enum ResultKind : byte
     Uploaded = 105,
 }
 
-/// <summary>A result in a kept outcome: its kind, then its own bytes, which docs/formats/entry.md lists.</summary>
+/// <summary>
+/// A result in a kept outcome: its kind, then its own bytes, which docs/internals/formats/entry.md lists.
+/// </summary>
 internal static class ResultCodec
 {
     public static OperationResult Read(scoped ref SpanReader reader) => (ResultKind)reader.U8("result kind") switch

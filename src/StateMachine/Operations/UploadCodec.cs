@@ -4,7 +4,9 @@ using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.StateMachine;
 
-/// <summary>The parts of an upload in an entry and in a kept outcome; docs/formats/entry.md lists them.</summary>
+/// <summary>
+/// The parts of an upload in an entry and in a kept outcome; docs/internals/formats/entry.md lists them.
+/// </summary>
 internal static class UploadCodec
 {
     private delegate T ItemReader<out T>(scoped ref SpanReader reader);

@@ -17,7 +17,7 @@ public readonly record struct OpenEvent(
 /// <param name="From">The first place that was passed over.</param>
 public readonly record struct ParkedLane(ulong Lane, EventPlace From);
 
-/// <summary>How far a subscription has come. docs/formats/subscriptions.md has its bytes.</summary>
+/// <summary>How far a subscription has come. docs/internals/formats/subscriptions.md has its bytes.</summary>
 /// <param name="Cluster">The id of the cluster that wrote it. In another cluster the subscription is paused.</param>
 /// <param name="Reached">All events before this place are finished, unless they are open or parked.</param>
 public sealed record SubscriptionProgress(ulong Cluster, EventPlace Reached)

@@ -10,7 +10,7 @@ public sealed partial class ExampleTests
 {
     private static readonly string[] _pages =
     [
-        "README.md", "src/Client/README.md", "docs/dotnet.md", "src/Integrations/Caching/README.md",
+        "README.md", "src/Client/README.md", "docs/develop/dotnet.md", "src/Integrations/Caching/README.md",
         "src/Integrations/Configuration/README.md", "src/Integrations/Locks/README.md",
         "src/Integrations/Testing/README.md",
     ];

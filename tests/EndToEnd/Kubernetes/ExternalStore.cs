@@ -5,7 +5,7 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.EndToEnd.Kubernetes;
 
-/// <summary>Three nodes with kubeadm's certificates, as docs/kubernetes.md sets them up.</summary>
+/// <summary>Three nodes with kubeadm's certificates, as docs/operate/kubernetes.md sets them up.</summary>
 internal sealed class ExternalStore : IAsyncDisposable
 {
     private readonly Kubeadm _pki;

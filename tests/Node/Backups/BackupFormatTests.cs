@@ -6,7 +6,7 @@ using TemporaryFolder = RaftCluster.Tests.StateMachine.TemporaryFolder;
 
 namespace RaftCluster.Tests.Node.Backups;
 
-/// <summary>What docs/formats/backup.md says, in bytes.</summary>
+/// <summary>What docs/internals/formats/backup.md says, in bytes.</summary>
 public sealed class BackupFormatTests : IDisposable
 {
     private readonly TemporaryFolder _folder = new();

@@ -3,7 +3,10 @@ using RaftCluster.Tests.Node.Log.Simulation;
 
 namespace RaftCluster.Tests.Node.Log;
 
-/// <summary>The bytes of the formats, as docs/formats/log.md describes them. <c>RAFTCLUSTER_GOLDEN=write</c> rewrites the files.</summary>
+/// <summary>
+/// The bytes of the formats, as docs/internals/formats/log.md describes them. <c>RAFTCLUSTER_GOLDEN=write</c> rewrites
+/// the files.
+/// </summary>
 public sealed class LogFormatTests
 {
     private static readonly SegmentedLogOptions _options = new()

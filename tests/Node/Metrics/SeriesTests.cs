@@ -88,7 +88,7 @@ public sealed partial class SeriesTests
     [Fact]
     public void The_page_lists_them_all()
     {
-        var page = Path.Combine(Repository.Root, "docs/metrics.md");
+        var page = Path.Combine(Repository.Root, "docs/reference/metrics.md");
         var text = new StringBuilder();
         foreach (var series in Series.All)
         {

@@ -29,7 +29,7 @@ public sealed class NodeTraceTests
     [Fact]
     public void The_page_has_every_span_and_every_attribute()
     {
-        var page = File.ReadAllText(Path.Combine(Repository.Root, "docs/tracing.md"));
+        var page = File.ReadAllText(Path.Combine(Repository.Root, "docs/operate/tracing.md"));
         var names = new[] { typeof(Spans), typeof(SpanAttributes) }
             .SelectMany(type => type.GetFields(BindingFlags.Public | BindingFlags.Static))
             .Select(field => (string)field.GetRawConstantValue()!)

@@ -5,7 +5,10 @@ using RaftCluster.StateMachine.Locks;
 
 namespace RaftCluster.Tests.StateMachine.Locks;
 
-/// <summary>The bytes of the rows that docs/formats/system-rows.md describes: every replica, of whatever version, writes these.</summary>
+/// <summary>
+/// The bytes of the rows that docs/internals/formats/system-rows.md describes: every replica, of whatever version,
+/// writes these.
+/// </summary>
 public sealed class SystemRowTests
 {
     private const string Lock = """

@@ -32,7 +32,7 @@ internal static class RollingRestartCommand
         var command = new Command(
             "rolling-restart",
             "Restarts the nodes one after the other, the leader last. It drains each node, restarts it, and waits until it is back.\n"
-            + "It stops at the first trouble. docs/upgrade.md has the whole procedure.")
+            + "It stops at the first trouble. docs/operate/upgrade.md has the whole procedure.")
         { exec, within, skip, yes };
         command.SetAction(CommandContext.ClientAction(terminal, globals, (context, client) => new RollingRestart(
             context,

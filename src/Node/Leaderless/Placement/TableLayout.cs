@@ -37,7 +37,7 @@ internal sealed record TableLayout(long Version, ImmutableArray<Layout> Partitio
     /// </summary>
     public long NextVersion(int epoch) => Math.Max(Version + 1, FirstOf(epoch));
 
-    /// <summary>Writes it, as docs/formats/copies.md describes.</summary>
+    /// <summary>Writes it, as docs/internals/formats/copies.md describes.</summary>
     public byte[] Encode()
     {
         var disks = Partitions.SelectMany(layout => layout.All).Distinct().ToList();
