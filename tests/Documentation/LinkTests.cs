@@ -23,14 +23,36 @@ public sealed partial class LinkTests
     }
 
     [Fact]
-    public void The_readme_fits_on_a_screen_or_two_and_leads_to_every_page()
+    public void The_readme_fits_on_a_screen_or_two_and_leads_to_the_index()
     {
         var readme = Page.Read("README.md");
 
         Assert.InRange(readme.Text.Count(letter => letter == '\n'), 50, 120);
-        Assert.All(
-            Page.All.Where(page => page.Path.Count(letter => letter == '/') == 1),
-            page => Assert.Contains($"]({page.Path})", readme.Text, StringComparison.Ordinal));
+        Assert.Contains("](docs/README.md)", readme.Text, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void The_index_leads_to_every_page()
+    {
+        // Runbooks, decisions and formats are listed by their folders.
+        var pages = Page.All.Select(page => page.Path.Split('/'))
+            .Where(path => path is ["docs", not "README.md"] or ["docs", not "runbooks", _])
+            .Select(path => string.Join('/', path[1..]));
+        var index = Page.Read("docs/README.md").Text;
+
+        Assert.All(pages, page => Assert.Contains($"]({page})", index, StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public void Every_page_that_a_message_or_comment_names_exists()
+    {
+        var named = (
+            from source in Repository.Sources()
+            from Match address in Address().Matches(source.Text)
+            select (source.Path, Page: address.Value)).ToList();
+
+        Assert.Contains(named, name => name.Path.StartsWith("src/", StringComparison.Ordinal));
+        Assert.All(named, name => Assert.True(File.Exists(Path.Combine(Repository.Root, name.Page))));
     }
 
     private static bool IsThere(Page page, string target)
@@ -49,6 +71,9 @@ public sealed partial class LinkTests
 
     [GeneratedRegex(@"\]\((?<target>[^)\s]+)\)")]
     private static partial Regex Link();
+
+    [GeneratedRegex(@"\bdocs/[\w/-]+\.md\b")]
+    private static partial Regex Address();
 
     [GeneratedRegex("^```.*?^```", RegexOptions.Singleline | RegexOptions.Multiline)]
     private static partial Regex CodeBlock();
