@@ -177,7 +177,7 @@ internal sealed class Faults(SimulatedCluster cluster, World world, Clients clie
     }
 
     /// <summary>
-    /// Recovers a voter whose log lacks the newest table, and follows docs/placement.md. The next table gets the
+    /// Recovers a voter whose log lacks the newest table, and follows docs/replicate/placement.md. The next table gets the
     /// revision of the lost one. The replicas are equal before, so the other tables must lose nothing.
     /// </summary>
     private async Task RecoverAsync(SimulatedNode drawn)
