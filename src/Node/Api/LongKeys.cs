@@ -23,10 +23,6 @@ internal sealed class LongKeys
     /// <summary>The memory for the keys of the store's files.</summary>
     public long Most { get; set; } = MemoryPlan.OfProcess.FileIndexes;
 
-    /// <summary>A transaction that a follower may propose by itself; empty if the leader must judge its keys.</summary>
-    public static ReadOnlyMemory<byte> UnlessIn(ReadOnlyMemory<byte> transaction) =>
-        Growth.MemoryOfKeys(transaction.Span).OfLongKeys > 0 ? default : transaction;
-
     /// <summary>Refuses a write of very long keys while the files' keys take all of their memory.</summary>
     /// <param name="node">This node.</param>
     /// <param name="bytes">The bytes of the write's long keys.</param>

@@ -58,8 +58,15 @@ internal sealed class MemoryForWrites
         return new Problem(
             ProblemCode.TooLarge,
             "the cluster has as many leases as its memory allows; nothing was done: "
-            + "end leases that are not needed, or give the nodes more memory");
+            + "end leases that are not needed, let rows with a ttl expire, or give the nodes more memory");
     }
+
+    /// <summary>A transaction that a follower may propose by itself; empty if the leader must judge it.</summary>
+    public ReadOnlyMemory<byte> UnlessLimited(RequestContext request, ReadOnlyMemory<byte> transaction) =>
+        transaction.IsEmpty || Growth.MemoryOfKeys(transaction.Span).OfLongKeys > 0
+        || RefuseTtl(request, transaction.Span) is not null
+            ? default
+            : transaction;
 
     /// <summary>Refuses new guards while those of all locks fill the memory that every node has for them.</summary>
     /// <returns>Null when the request is taken.</returns>
@@ -86,17 +93,18 @@ internal sealed class MemoryForWrites
 
     /// <summary>
     /// Refuses a write that removes too many keys in one revision, now or at the end of a lease, and a write of very
-    /// long keys that have no room.
+    /// long keys or of rows with a time to live that have no room.
     /// </summary>
-    /// <param name="node">This node.</param>
+    /// <param name="request">The request.</param>
     /// <param name="transaction">What the write is to propose, not framed.</param>
     /// <param name="mayRemove">Whether it may remove a range, or put rows on a lease.</param>
     /// <returns>Null when it is taken.</returns>
-    public Problem? Refuse(NodeServices node, ReadOnlySpan<byte> transaction, bool mayRemove)
+    public Problem? Refuse(RequestContext request, ReadOnlySpan<byte> transaction, bool mayRemove)
     {
+        var node = request.Node;
         var keys = Growth.MemoryOfKeys(transaction, mayRemove ? node.Store : null, _leases, Most);
         return keys.ToRemove <= Most
-            ? LongKeys.Refuse(node, keys.OfLongKeys)
+            ? RefuseTtl(request, transaction) ?? LongKeys.Refuse(node, keys.OfLongKeys)
             : new Problem(
                 ProblemCode.TooLarge,
                 $"the keys that would be removed in one revision need more than {ByteSize.Show(Most)} of memory; "
@@ -104,10 +112,10 @@ internal sealed class MemoryForWrites
     }
 
     /// <summary>Does as <see cref="Refuse"/> and <see cref="IsLarge"/> for a write that may remove many rows.</summary>
-    public Examined ExamineRemoval(NodeServices node, Plan plan)
+    public Examined ExamineRemoval(RequestContext request, Plan plan)
     {
-        var full = Refuse(node, plan.Transaction.Span, mayRemove: true);
-        return new Examined(plan, full, full is null && IsLarge(node.Store, plan.Transaction.Span));
+        var full = Refuse(request, plan.Transaction.Span, mayRemove: true);
+        return new Examined(plan, full, full is null && IsLarge(request.Node.Store, plan.Transaction.Span));
     }
 
     /// <summary>
@@ -154,4 +162,10 @@ internal sealed class MemoryForWrites
             _turn.Release();
         }
     }
+
+    /// <summary>The cheap questions come first, since every write passes here.</summary>
+    private Problem? RefuseTtl(RequestContext request, ReadOnlySpan<byte> transaction) =>
+        !Growth.IsPlain(transaction) && RefuseLease(request) is { } full && Growth.PutsWithTtl(transaction)
+            ? full
+            : null;
 }

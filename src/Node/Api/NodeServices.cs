@@ -95,6 +95,9 @@ internal class NodeServices
 
     public WriteTurns WriteTurns { get; } = new();
 
+    /// <summary>The same for tables without a leader, whose writes must not wait behind those that need one.</summary>
+    public WriteTurns LeaderlessTurns { get; } = new() { MayWaitForReplicas = true };
+
     public LeaseScopes LeaseScopes { get; } = new();
 
     public Passwords Passwords { get; } = new();

@@ -155,7 +155,7 @@ internal static class Proposals
         var transaction = plan.Transaction.Span;
         var full = change.FreesHistory
             ? null
-            : memory.Refuse(node, transaction, mayRemove: change.RemovesMany || change.PutsOnLease);
+            : memory.Refuse(request, transaction, mayRemove: change.RemovesMany || change.PutsOnLease);
         return new Examined(
             plan, full, full is null && !held && change.RemovesMany && memory.IsLarge(node.Store, transaction));
     }

@@ -21,6 +21,9 @@ internal sealed class WriteTurns
 
     private readonly FairQueue<(string? Token, bool IsLarge)> _queue = new(Capacity);
 
+    /// <summary>Whether any write may wait for a replica that is down, as those without a leader do.</summary>
+    public bool MayWaitForReplicas { get; init; }
+
     /// <summary>How many writes wait for a turn.</summary>
     public int Waiting => _queue.Waiting;
 
@@ -70,7 +73,7 @@ internal sealed class WriteTurns
             proposing = propose();
 
             // A write that waits for a voter which is down is committed long since, and must not hold up others.
-            Task inTurn = request.Options.Durability == Durability.All
+            Task inTurn = MayWaitForReplicas || request.Options.Durability == Durability.All
                 ? proposing.WaitAsync(_maximumWaitForVoters, request.Node.Time, CancellationToken.None)
                 : proposing;
             await inTurn.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

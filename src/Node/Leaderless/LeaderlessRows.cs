@@ -57,7 +57,7 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
     public async ValueTask<RowOutcome> WriteAsync(
         Table table, byte[] key, WantedWrite wanted, RowOptions options, CancellationToken cancellation)
     {
-        var arrivedAt = parts.Time.GetTimestamp();
+        var arrivedAt = wanted.ArrivedAt ?? parts.Time.GetTimestamp();
         var (place, copy) =
             (Partitions.PlaceOf(table, key), await parts.OpenAsync(table, cancellation).ConfigureAwait(false));
         var write = Begin(table.Definition, wanted, place);

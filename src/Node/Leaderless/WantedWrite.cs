@@ -54,6 +54,12 @@ internal sealed record WantedWrite
     /// <summary>Cancelled when the client has given this attempt up, and may have repeated it elsewhere.</summary>
     public CancellationToken Abandoned { get; init; }
 
+    /// <summary>The timestamp at which it reached this node, if it has waited for a turn since.</summary>
+    public long? ArrivedAt { get; init; }
+
+    /// <summary>The bytes of its value or steps.</summary>
+    public long Length => Value?.Length ?? Steps?.Sum(static step => (long)step.Json.Length) ?? 0;
+
     /// <summary>Whether all members know merged rows with branches.</summary>
     public bool MayBranch { get; init; }
 

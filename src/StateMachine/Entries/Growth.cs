@@ -22,6 +22,20 @@ public static class Growth
             operation is Operation.MergeChanges { Changes.IsEmpty: false } or Operation.Upload
             || !SystemTables.IsSystem(operation.Table));
 
+    /// <summary>Whether a transaction may put a row with a time to live, which makes a lease.</summary>
+    /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
+    public static bool PutsWithTtl(ReadOnlySpan<byte> transaction) =>
+        OperationsOf(EntryReader.ReadAlone(transaction))
+            .Any(static operation => operation is Operation.Put { Lease.TtlMs: > 0 });
+
+    /// <summary>Whether a transaction is a single put or delete, without a lease. This decodes nothing else.</summary>
+    /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
+    public static bool IsPlain(ReadOnlySpan<byte> transaction)
+    {
+        var reader = new SpanReader(transaction[EntryCodec.LengthPrefix..], "transaction");
+        return EntryCodec.ReadKind(ref reader) is CommandKind.Put or CommandKind.Delete;
+    }
+
     /// <summary>Whether all its operations are on the cluster's own tables, as those on leases and locks are.</summary>
     public static bool NamesOnlySystemTables(in TransactionView transaction) =>
         OperationsOf(transaction).All(static operation => SystemTables.IsSystem(operation.Table));

@@ -85,6 +85,39 @@ public sealed class BoundedWorkTests
     }
 
     [Fact]
+    public async Task Large_write_without_a_leader_waits_for_a_turn()
+    {
+        await using var node = await StartAsync();
+        await node.DoAsync("PUT /v1/tables/free {'leaderless':{}}");
+        var services = node.Node.Services;
+        var release = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
+        using var deadline = Deadline.Start(TimeSpan.FromMinutes(10), TimeProvider.System);
+        using var sent = new ManualResetEventSlim();
+        var entered = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var holding = Task.Run(() => services.LeaderlessTurns.RunAsync(
+            new OwnRequest(services), 16 << 20, Send, () => false, deadline).AsTask());
+        await entered.Task;
+
+        var large = node.DoAsync($"PUT /v1/tables/free/rows/large {{'v':'{new string('v', 100_000)}'}}");
+
+        await Eventually.HoldsAsync("it waits", () => services.LeaderlessTurns.Waiting == 1);
+        await node.DoAsync("PUT /v1/tables/free/rows/small {}");
+
+        // A write that waits for a silent replica gives its turn up before it ends.
+        sent.Set();
+        await large;
+        release.SetResult(true);
+        await holding;
+
+        Task<bool> Send()
+        {
+            entered.SetResult();
+            sent.Wait(TestContext.Current.CancellationToken);
+            return release.Task;
+        }
+    }
+
+    [Fact]
     public async Task New_leases_are_refused_while_the_others_fill_their_memory()
     {
         await using var node = await StartAsync();
@@ -99,6 +132,25 @@ public sealed class BoundedWorkTests
 
         await node.DoAsync("POST /v3/lease/revoke {'ID':77}");
         await node.DoAsync("POST /v1/leases {'ttl':'1h'}");
+    }
+
+    [Theory]
+    [InlineData("PUT /v1/kv/b?ttl=1h v")]
+    [InlineData("POST /v1/txn {'then':[{'op':'put','key':'b','value':'v','ttl':'1h'}]}")]
+    [InlineData("PUT /v1/tables/sessions/rows/b?ttl=1h {}")]
+    public async Task Rows_with_a_ttl_are_refused_while_leases_fill_their_memory(string request)
+    {
+        await using var node = await StartAsync();
+        await node.DoAsync("PUT /v1/tables/sessions {}");
+        node.Node.Services.MemoryForWrites.MostLeases = 1;
+        await node.DoAsync("POST /v3/lease/grant {'TTL':3600,'ID':77}");
+
+        Assert.Equal(413, (await node.SendAsync(request)).Status);
+        await node.DoAsync("PUT /v1/kv/c?lease=77 v");
+        await node.DoAsync("POST /v1/txn {'then':[{'op':'put','key':'d','value':'v'}]}");
+
+        await node.DoAsync("POST /v3/lease/revoke {'ID':77}");
+        await node.DoAsync(request);
     }
 
     [Fact]

@@ -113,7 +113,7 @@ internal sealed class BatchItem : Change
 
     /// <inheritdoc/>
     public override ReadOnlyMemory<byte> Ahead(RequestContext request) =>
-        LongKeys.UnlessIn(Plain()?.Transaction ?? default);
+        request.Node.MemoryForWrites.UnlessLimited(request, Plain()?.Transaction ?? default);
 
     /// <inheritdoc/>
     public override string? FieldOf(Outcome.Failed failed) => TransactionWrite.FieldOf(failed, _input);

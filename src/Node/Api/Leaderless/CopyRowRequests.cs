@@ -122,14 +122,30 @@ internal static class CopyRowRequests
         LongestValue = request.Node.Options.MaxValue,
     };
 
-    /// <summary>Does a write that the caller may do.</summary>
+    /// <summary>Does a write that the caller may do. A large one waits for its turn.</summary>
     public static async ValueTask<RowOutcome> WriteAsync(
         RequestContext request, Table table, byte[] key, WantedWrite write, RowOptions options)
     {
         using var deadline = request.StartDeadline();
-        return await request.Node.Leaderless!.Rows.WriteAsync(
-            table, key, Complete(request, table, write), WithAttempt(request, table, key, write.Repetition, options),
-            deadline.Token);
+        var rows = request.Node.Leaderless!.Rows;
+        var wanted = Complete(request, table, write);
+        var attempt = WithAttempt(request, table, key, write.Repetition, options);
+        return WriteTurns.IsNeeded(request, wanted.Length)
+            ? await WriteInTurnAsync(request, table, key, wanted, attempt, deadline)
+            : await rows.WriteAsync(table, key, wanted, attempt, deadline.Token);
+    }
+
+    private static ValueTask<RowOutcome> WriteInTurnAsync(
+        RequestContext request, Table table, byte[] key, WantedWrite write, RowOptions options, Deadline deadline)
+    {
+        var node = request.Node;
+        var wanted = write with { ArrivedAt = node.Time.GetTimestamp() };
+        return node.LeaderlessTurns.RunAsync(
+            request,
+            wanted.Length,
+            () => node.Leaderless!.Rows.WriteAsync(table, key, wanted, options, deadline.Token).AsTask(),
+            static () => new RowOutcome.Busy(),
+            deadline);
     }
 
     /// <summary>A client that sends a key counts on it, unless it marks its repeats.</summary>
@@ -163,10 +179,7 @@ internal static class CopyRowRequests
             return;
         }
 
-        using var deadline = request.StartDeadline();
-        var outcome = await request.Node.Leaderless!.Rows.WriteAsync(
-            table, key, Complete(request, table, write), WithAttempt(request, table, key, write.Repetition, options),
-            deadline.Token);
+        var outcome = await WriteAsync(request, table, key, write, options);
         await request.AnswerAsync(ResultOf(table, outcome, write.Repetition, made));
     }
 

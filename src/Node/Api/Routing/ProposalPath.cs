@@ -28,7 +28,7 @@ internal static class ProposalPath
         var node = request.Node;
         var (_, tooLarge, isLarge) = removesMany
             ? await ExamineRemovalAsync(request, Plan.Propose(transaction), deadline)
-            : new Examined(default, node.MemoryForWrites.Refuse(node, transaction.Span, mayRemove: true), false);
+            : new Examined(default, node.MemoryForWrites.Refuse(request, transaction.Span, mayRemove: true), false);
         if (tooLarge is not null)
         {
             return conclude(request, null, new Result.Refused(tooLarge));
@@ -71,7 +71,7 @@ internal static class ProposalPath
 
     private static ValueTask<Examined> ExamineRemovalAsync(RequestContext request, Plan plan, Deadline deadline) =>
         WorkForWrites.ExamineRemovalAsync(
-            request, () => request.Node.MemoryForWrites.ExamineRemoval(request.Node, plan), deadline);
+            request, () => request.Node.MemoryForWrites.ExamineRemoval(request, plan), deadline);
 
     /// <summary>A transaction that the leader proposes without its request.</summary>
     private sealed class ByItself(ReadOnlyMemory<byte>[]? transactions) : ForwardedProposal

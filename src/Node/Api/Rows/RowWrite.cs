@@ -18,7 +18,8 @@ internal sealed class RowWrite(byte[] key, byte[] transaction) : Write
     public override Plan Prepare(RequestContext request) => Plan.Propose(transaction);
 
     /// <inheritdoc/>
-    public override ReadOnlyMemory<byte> Ahead(RequestContext request) => LongKeys.UnlessIn(transaction);
+    public override ReadOnlyMemory<byte> Ahead(RequestContext request) =>
+        request.Node.MemoryForWrites.UnlessLimited(request, transaction);
 
     /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
