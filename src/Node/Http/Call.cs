@@ -50,6 +50,9 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
         http.Abort();
     }
 
+    /// <summary>Whether no budget pays for it, so that its rejection must not wait for the client.</summary>
+    public bool IsOverBudget { get; set; }
+
     /// <summary>Whether this node ended the connection before the answer was whole.</summary>
     public bool IsCutOff { get; private set; }
 

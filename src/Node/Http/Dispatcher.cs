@@ -60,15 +60,14 @@ internal sealed partial class Dispatcher(HttpServices api)
         call.IsSocket = call.Target.Path.StartsWith(OpenDocument.Root, StringComparison.Ordinal)
             && EditorSocket.Recognize(call.Http);
 
+        // A rejection can keep its connection busy, too.
+        var overloaded = lacksSlot ? OpenRequests.ReserveSlot(call) : null;
+        call.IsOverBudget = overloaded is not null;
+
         // Before all else, for whatever is asked and however it is spoken.
-        if ((api.Browsers?.Refuse(call.Request) ?? CheckLength(call.Target)) is { } refusal)
+        if ((api.Browsers?.Refuse(call.Request) ?? CheckLength(call.Target) ?? overloaded) is { } refusal)
         {
             return call.RefuseAsync(refusal);
-        }
-
-        if (lacksSlot && OpenRequests.ReserveSlot(call) is { } overloaded)
-        {
-            return call.RefuseAsync(overloaded);
         }
 
         return api.Origins is not null && AllowedOrigins.IsPreflight(call.Request)

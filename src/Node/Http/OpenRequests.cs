@@ -64,12 +64,15 @@ internal static class OpenRequests
     }
 
     /// <summary>
-    /// Without tokens nothing tells callers apart. A read without a token, such as a probe of health, ends at once, and
-    /// must not fail because strangers have used up their common share.
+    /// Without tokens nothing tells callers apart. A probe of health ends at once, and must not fail because strangers
+    /// have used up their common share. Any other read may last: as a WebSocket, or with a response that nobody takes.
     /// </summary>
     private static bool NeedsShare(Call call, string owner) =>
-        call.Api.Authenticator is not null
-        && (owner != MemoryBudget.Anonymous || !(HttpMethods.IsGet(call.Method) || HttpMethods.IsHead(call.Method)));
+        call.Api.Authenticator is not null && (owner != MemoryBudget.Anonymous || !IsProbe(call));
+
+    private static bool IsProbe(Call call) =>
+        (HttpMethods.IsGet(call.Method) || HttpMethods.IsHead(call.Method))
+        && call.Target.Path is "/livez" or "/readyz" or "/health" or "/version";
 
     private static Problem Reject(MemoryBudget pool) => new(
         ProblemCode.Overloaded,

@@ -15,6 +15,8 @@ public sealed class BusyConnectionTests : IDisposable
 {
     private const int Places = 64;
     private const string Admin = "Authorization: Bearer an-administrators-token-of-the-file";
+    private const string Upgrade = "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n"
+        + "Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n";
 
     private readonly TemporaryFolder _folder = new();
     private readonly List<TcpClient> _slow = [];
@@ -43,9 +45,11 @@ public sealed class BusyConnectionTests : IDisposable
     }
 
     [Theory]
-    [InlineData(true, "/v1/txn", 16)]
-    [InlineData(false, "/v3/auth/authenticate", 4)]
-    public async Task Unfinished_requests_take_only_their_callers_share(bool hasToken, string path, int share)
+    [InlineData(true, "POST /v1/txn", 16)]
+    [InlineData(false, "POST /v3/auth/authenticate", 4)]
+    [InlineData(false, "GET /v3/watch", 4)]
+    [InlineData(false, "GET /v1/documents/notes/a", 4)]
+    public async Task Unfinished_requests_take_only_their_callers_share(bool hasToken, string line, int share)
     {
         var file = Path.Combine(_folder.Path, "tokens");
         await File.WriteAllTextAsync(file, Admin.Split(' ')[^1], Cancellation);
@@ -54,8 +58,10 @@ public sealed class BusyConnectionTests : IDisposable
             options => options with { Security = security, MaxConnections = Places });
         var made = await node.SendAsync("PUT", "/v1/tokens/slow", """{"role":"read"}""", Admin);
         var token = hasToken ? $"Authorization: Bearer {made.Json.GetProperty("token").GetString()}\r\n" : "";
-        var request = $"POST {path} HTTP/1.1\r\nHost: {node.Self.Url.Authority}\r\n{token}"
-            + $"Content-Type: application/json\r\nContent-Length: 8000\r\n\r\n{new string(' ', 7000)}";
+        var rest = line.StartsWith("GET", StringComparison.Ordinal)
+            ? $"{Upgrade}\r\n"
+            : $"Content-Type: application/json\r\nContent-Length: 8000\r\n\r\n{new string(' ', 7000)}";
+        var request = $"{line} HTTP/1.1\r\nHost: {node.Self.Url.Authority}\r\n{token}{rest}";
         var pool = node.Services.Budgets.BusySockets;
 
         for (var count = 0; count < Places - 4; count++)

@@ -21,6 +21,7 @@ internal sealed class EditorSocket : IDisposable
     private const int LongestReason = 123;
 
     private static readonly TimeSpan _lastWords = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _lastWordsOverBudget = TimeSpan.FromMilliseconds(100);
 
     private static readonly WebSocketMiddleware _handshakes = new(
         static _ => Task.CompletedTask,
@@ -128,7 +129,7 @@ internal sealed class EditorSocket : IDisposable
             var stall = _call.Api.Feeds.Limits.Stall;
             if (await InTimeAsync(_sending, stall)
                 && await InTimeAsync(TellAsync(Socket, closing), stall)
-                && await InTimeAsync(receiving, _lastWords))
+                && await InTimeAsync(receiving, _call.IsOverBudget ? _lastWordsOverBudget : _lastWords))
             {
                 return;
             }
