@@ -47,7 +47,7 @@ internal static class HeardChanges
         if (ahead > MostAhead.TotalSeconds && (latest > MaximumTime || !PageFormats.AcceptsFutureTimes(rows)))
         {
             var remedy = latest > MaximumTime
-                ? "Follow 'A clock was far ahead' in docs/replicate/sites.md"
+                ? "Follow 'A clock was far ahead' in docs/operate/site-recovery.md"
                 : "The link goes on when all sites have state version 6, or when that time has come";
             throw new LinkFault(
                 LinkReason.Clock,

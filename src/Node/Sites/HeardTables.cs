@@ -139,7 +139,8 @@ internal sealed class HeardTables(LocalSite local)
             : new LinkFault(
                 LinkReason.Clock,
                 $"it takes no writes of this site, whose history is {ahead} s ahead of its clock: upgrade all sites "
-                + "and run 'raftctl upgrade finish' at each, or follow 'A clock was far ahead' in docs/replicate/sites.md");
+                + "and run 'raftctl upgrade finish' at each, or follow 'A clock was far ahead' "
+                + "in docs/operate/site-recovery.md");
     }
 
     private bool IsAgreed(Table? known, TableDefinition theirs) =>

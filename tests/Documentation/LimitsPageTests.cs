@@ -1,0 +1,101 @@
+using System.Globalization;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Documents;
+using RaftCluster.Node.Etcd;
+using RaftCluster.Node.Http;
+using RaftCluster.Node.Http.Access;
+using RaftCluster.Node.Leaderless;
+using RaftCluster.Node.Subscriptions;
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Json;
+using RaftCluster.StateMachine.Leases;
+using RaftCluster.StateMachine.Locks;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Tests.Documentation;
+
+/// <summary>The page of limits has the figures of the code.</summary>
+public sealed class LimitsPageTests
+{
+    private static readonly MemoryPlan _small = new(384L << 20);
+
+    private static readonly Dictionary<string, long> _limits = new()
+    {
+        ["key of a table"] = FieldLimits.MaximumKeyLength,
+        ["key of `kv`"] = FieldLimits.LongestKey,
+        ["imported row"] = RowLimits.MaxImportedRow,
+        ["nesting of JSON"] = StrictJson.MaximumDepth,
+        ["length of a number"] = StrictJson.LongestNumber,
+        ["digits of an `add` or a `sum`"] = DecimalText.MaximumDigits,
+        ["URL"] = Dispatcher.LongestAddress,
+        ["body of a transaction or batch"] = RequestBody.Longest,
+        ["operations in a transaction"] = Transaction.MaximumOperations,
+        ["writes in a batch"] = BatchWrite.MaximumItems,
+        ["rows of a `range` in a transaction"] = Operation.Range.MaximumLimit,
+        ["rows scanned by a write"] = TransactionWork.Maximum,
+        ["`limit` of a list"] = RangeParameters.MostLimit,
+        ["`where` filters of a list"] = RangeParameters.MostFilters,
+        ["`Idempotency-Key`"] = CallerOptions.LongestIdempotencyKey,
+        ["members of a cluster"] = ClusterConfiguration.MaximumMembers,
+        ["name of a table"] = FieldLimits.MaximumTableLength,
+        ["columns of a table"] = TableDefinition.MostColumns,
+        ["`--on` scopes of a token"] = TokenPut.MostScopes,
+        ["roles of an etcd user"] = RoleGrant.Most,
+        ["sites of a shared table"] = SitesDefinition.Most,
+        ["concurrent versions of a row"] = LeaderlessRows.MostVersions,
+        ["size of those versions together"] = CopyRecord.MostBytes,
+        ["columns of a merged row"] = CopyRecord.MostColumns,
+        ["replicas `n` of a placed table"] = PlacedDefinition.MostCopies,
+        ["partitions of a placed table"] = CopyKey.MostPartitions,
+        ["disks that have written one row"] = CopyRecord.MaxOrigins,
+        ["rows on a lease of the HTTP API"] = LeaseRecord.MaximumRows,
+        ["rows on a lease of an etcd client"] = LeaseRecord.MaximumRowsOfLarge,
+        ["waiters for a lock"] = LockRow.MaximumWaiters,
+        ["`owner` of a lock"] = LeaseRecord.MaximumOwnerLength,
+        ["`guard` prefixes in one request"] = LockRequests.MostGuards,
+        ["subscriptions of a cluster"] = SubscriptionKeeper.Most,
+        ["events in a `take` or a webhook request"] = WorkerRequests.MostEvents,
+        ["unfinished events in a subscription's window"] = EventWindow.MostEvents,
+        ["dead letters of a subscription"] = DeadLetters.Most,
+        ["size of one owner's dead letters"] = DeadLetters.MostBytes,
+        ["`concurrency` of a webhook"] = PushInput.MostConcurrency,
+        ["rows in an upload"] = UploadInput.MostRows,
+        ["merged rows of one write"] = Operation.Upload.MostBytesOfWrite,
+        ["name of a document"] = DocumentLimits.Name,
+        ["one value in a document, such as an image"] = DocumentLimits.Update,
+        ["rows of a document"] = DocumentLimits.Rows,
+        ["ranges of Yjs clocks in those rows"] = DocumentLimits.Ranges,
+        ["presence of an editor"] = DocumentLimits.Presence,
+        ["unsent messages to an editor"] = DocumentLimits.Unsent,
+        ["operations on all levels of nested transactions"] = EtcdLimits.MostNestedOperations,
+        ["watches of a stream"] = EtcdLimits.MostWatches,
+        ["values, names and brackets in a JSON body"] = _small.JsonTokens,
+        ["rows that one transaction puts"] = _small.TransactionRows,
+        ["definitions of all tables"] = _small.Definitions,
+        ["columns, elements and map entries of a merged row"] = _small.MergedItems,
+    };
+
+    [Fact]
+    public void Every_limit_equals_its_constant()
+    {
+        var listed = Page.Read("docs/reference/limits.md").Rows().ToLookup(row => row[0], row => row[1]);
+
+        Assert.All(_limits, limit => Assert.Equal(limit.Value, Parse(Assert.Single(listed[limit.Key]))));
+    }
+
+    /// <summary>Reads a figure such as <c>1,024 bytes</c> or <c>1.5 MiB</c>.</summary>
+    private static long Parse(string figure)
+    {
+        var words = figure.Split(' ');
+        var unit = words[^1] switch
+        {
+            "KiB" => 1 << 10,
+            "MiB" => 1 << 20,
+            _ => 1,
+        };
+        return (long)(decimal.Parse(words[0], CultureInfo.InvariantCulture) * unit);
+    }
+}
