@@ -1,5 +1,6 @@
 using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Routing;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
@@ -76,6 +77,9 @@ internal abstract class RequestContext
     /// state machine. A result's resources are good until this has ended.
     /// </summary>
     public abstract ValueTask AnswerAsync(Result result);
+
+    /// <summary>Begins a read that may take long, in its caller's lane.</summary>
+    public Pace BeginRead(bool checksWrite = false) => new(Node.LongReads, new ReadLane(Caller?.Name, checksWrite));
 
     /// <summary>Gives the caller a refusal.</summary>
     public virtual ValueTask RefuseAsync(Problem problem) => AnswerAsync(new Result.Refused(problem));

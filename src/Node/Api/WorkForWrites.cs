@@ -1,4 +1,3 @@
-using RaftCluster.Node.Consistency;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 
@@ -12,6 +11,9 @@ internal static class WorkForWrites
 {
     /// <summary>Walking a row takes about as long as committing so many bytes.</summary>
     private const int BytesPerRow = 16;
+
+    /// <summary>Reading so many bytes takes about as long as committing one.</summary>
+    private const int ReadBytesPerByte = 16;
 
     private static readonly Problem _tooMuch = new(
         ProblemCode.TooLarge,
@@ -38,7 +40,7 @@ internal static class WorkForWrites
 
         using var rows = request.Node.Store.Read();
         var work = new TransactionWork(rows);
-        var pace = new Pace(request.Node.LongReads);
+        var pace = request.BeginRead(checksWrite: true);
         if (transactions.Any(TransactionWork.WalksRanges))
         {
             // Even the first step of a walk can pass any number of tombstones.
@@ -61,7 +63,7 @@ internal static class WorkForWrites
         }
 
         await pace.EndAsync();
-        request.Work = (work.Total * BytesPerRow) + work.RewrittenBytes;
+        request.Work = (work.Total * BytesPerRow) + work.RewrittenBytes + (work.ReadBytes / ReadBytesPerByte);
         return problem;
     }
 
@@ -72,7 +74,7 @@ internal static class WorkForWrites
     public static async ValueTask<Examined> ExamineRemovalAsync(
         RequestContext request, Func<Examined> examine, Deadline deadline)
     {
-        var pace = new Pace(request.Node.LongReads);
+        var pace = request.BeginRead(checksWrite: true);
         await pace.GoOnAsync(CancellationToken.None);
         var before = WalkedKeys.All;
         var examined = deadline.IsOver ? new Examined(default, Busy, IsLarge: false) : examine();
@@ -85,7 +87,7 @@ internal static class WorkForWrites
     public static ValueTask<Problem?> CheckInputsAsync(
         RequestContext request, IReadOnlyList<TransactionInput> inputs, Deadline deadline)
     {
-        if (inputs.All(IsPlain))
+        if (inputs.All(static input => IsPlain(input) && !input.Then.Any(static one => one.Stated is Operation.Get)))
         {
             return default;
         }

@@ -6,12 +6,13 @@ namespace RaftCluster.Node.Consistency;
 /// <summary>
 /// Threads of their own for reads that go through many rows. The thread pool is what agreement runs on, and it has few threads: some
 /// long reads at a time would have heartbeats wait behind them. So a read begins where its request came, and one that takes longer
-/// goes on here, in turns with the others.
+/// goes on here, in turns with the others. The turns go round the lanes, so one caller's backlog delays no other.
 /// </summary>
 internal sealed class LongReads : IDisposable
 {
     private readonly Lock _gate = new();
-    private readonly Queue<Action> _waiting = new();
+    private readonly Dictionary<ReadLane, Queue<Action>> _waiting = [];
+    private readonly Queue<ReadLane> _round = new();
     private readonly SemaphoreSlim _ready = new(0);
     private readonly int _most;
     private int _threads;
@@ -30,16 +31,22 @@ internal sealed class LongReads : IDisposable
     /// </summary>
     public MemoryBudget Waiting { get; init; } = new("waiting-rows", long.MaxValue);
 
-    /// <summary>Has a read go on, behind those that wait already.</summary>
-    public void Enqueue(Action read)
+    /// <summary>Has a read go on, behind those that wait in its lane.</summary>
+    public void Enqueue(ReadLane lane, Action read)
     {
         lock (_gate)
         {
             if (!_isOver)
             {
-                _waiting.Enqueue(read);
+                if (!_waiting.TryGetValue(lane, out var reads))
+                {
+                    _waiting[lane] = reads = new Queue<Action>();
+                    _round.Enqueue(lane);
+                }
+
+                reads.Enqueue(read);
                 _ready.Release();
-                if (_threads < _most && _waiting.Count > 0)
+                if (_threads < _most)
                 {
                     _threads++;
                     new Thread(Run) { Name = "long reads", IsBackground = true }.Start();
@@ -71,27 +78,53 @@ internal sealed class LongReads : IDisposable
         while (true)
         {
             _ready.Wait();
-            Action? next;
-            lock (_gate)
+            if (TakeNext() is not { } next)
             {
-                if (!_waiting.TryDequeue(out next))
-                {
-                    // Only its end wakes a thread for nothing.
-                    return;
-                }
+                // Only its end wakes a thread for nothing.
+                return;
             }
 
             next();
         }
     }
+
+    private Action? TakeNext()
+    {
+        lock (_gate)
+        {
+            if (!_round.TryDequeue(out var lane))
+            {
+                return null;
+            }
+
+            var reads = _waiting[lane];
+            var next = reads.Dequeue();
+            if (reads.Count > 0)
+            {
+                _round.Enqueue(lane);
+            }
+            else
+            {
+                _waiting.Remove(lane);
+            }
+
+            return next;
+        }
+    }
 }
+
+/// <summary>The long reads that wait behind each other.</summary>
+/// <param name="Caller">Their token; null for the node's own reads, and where nobody needs a token.</param>
+/// <param name="ChecksWrite">Whether they check writes, which must not wait for their caller's other reads.</param>
+internal readonly record struct ReadLane(string? Caller, bool ChecksWrite);
 
 /// <summary>
 /// How long a read has held its thread. Whoever goes through rows asks <see cref="IsOver"/> after each, and awaits
 /// <see cref="GoOnAsync(CancellationToken)"/> when it is.
 /// </summary>
 /// <param name="threads">Where it goes on.</param>
-internal sealed class Pace(LongReads threads)
+/// <param name="lane">Where it waits.</param>
+internal sealed class Pace(LongReads threads, ReadLane lane = default)
 {
     /// <summary>How long a read may hold a thread of the pool: most are done by then.</summary>
     private const long FirstTurn = 1;
@@ -152,9 +185,11 @@ internal sealed class Pace(LongReads threads)
         {
             pace.IsLong = true;
             (pace._held ??= pace.Threads.Waiting.Open()).Resize(held);
-            pace.Threads.Enqueue(continuation);
+            pace.Threads.Enqueue(pace.Lane, continuation);
         }
     }
 
     private LongReads Threads => threads;
+
+    private ReadLane Lane => lane;
 }

@@ -14,12 +14,6 @@ public sealed class TransactionWork(IRowReader rows)
     /// <summary>The limit of <see cref="Limited"/> for one request.</summary>
     public const long Maximum = 1_000_000;
 
-    /// <summary>So many comparisons of bytes or numbers are quick even on the longest rows.</summary>
-    private const int FewVisits = 8;
-
-    /// <summary>Parsing or rewriting a long row is slow already once, and many requests share an entry.</summary>
-    private const int SlowVisit = FewVisits + 1;
-
     /// <summary>A removal of so many rows has a turn to itself, so counting further would change nothing.</summary>
     private const int MostOfRemoval = 1 << 17;
 
@@ -44,14 +38,17 @@ public sealed class TransactionWork(IRowReader rows)
     /// <summary>The length of the rows that are changed in part. Every node stores each of them whole again.</summary>
     public long RewrittenBytes => _visited.Values.Where(static row => row.IsChanged).Sum(static row => row.Length ?? 0);
 
+    /// <summary>The length of the rows that are named and read. Every node reads each of them whole.</summary>
+    public long ReadBytes => _visited.Values.Where(static row => row.IsRead).Sum(static row => row.Length ?? 0);
+
     /// <summary>Whether a transaction walks a range, so that only the newest rows tell its work.</summary>
     public static bool WalksRanges(Transaction transaction) =>
         WalksRanges(transaction.If, transaction.Then, transaction.Else);
 
     /// <summary>Whether some transactions could take long, with some rows. This reads none.</summary>
+    /// <remarks>A single visit of a long row counts, because many requests share an entry.</remarks>
     public static bool MayTakeLong(IReadOnlyList<Transaction> transactions) =>
-        transactions.Any(WalksRanges)
-        || transactions.Sum(static one => VisitsOf(one.If, one.Then, one.Else)) > FewVisits;
+        transactions.Any(static one => !one.If.IsEmpty || one.Then.Any(ReadsRows) || one.Else.Any(ReadsRows));
 
     /// <summary>Counts a transaction, a row in each step. The caller stops when it has seen enough.</summary>
     public IEnumerable<bool> Add(Transaction transaction) => Add(transaction.If, transaction.Then, transaction.Else);
@@ -63,15 +60,9 @@ public sealed class TransactionWork(IRowReader rows)
     private static bool Walks(Operation operation) => operation is Operation.Range or Operation.DeleteRange
         || (operation is Operation.Choose choose && WalksRanges(choose.If, choose.Then, choose.Else));
 
-    private static int VisitsOf(
-        ImmutableArray<Condition> conditions, ImmutableArray<Operation> then, ImmutableArray<Operation> otherwise) =>
-        conditions.Sum(static condition => IsParsed(condition) ? SlowVisit : 1)
-        + then.Concat(otherwise).Sum(static operation => operation switch
-        {
-            Operation.Choose choose => VisitsOf(choose.If, choose.Then, choose.Else),
-            Operation.Patch or Operation.Add or Operation.Append or Operation.Rewrite => SlowVisit,
-            _ => 0,
-        });
+    private static bool ReadsRows(Operation operation) => operation is Operation.Choose or Operation.Range
+        or Operation.DeleteRange or Operation.Get or Operation.Patch or Operation.Add or Operation.Append
+        or Operation.Rewrite;
 
     private static bool IsParsed(Condition condition) =>
         condition.Subject is ConditionSubject.Column or ConditionSubject.ColumnOr;
@@ -98,6 +89,7 @@ public sealed class TransactionWork(IRowReader rows)
         Operation.Add add => Change(add.Table, add.Key, isParsed: true, growth: 0),
         Operation.Append append => Change(append.Table, append.Key, isParsed: false, append.Value.Length),
         Operation.Rewrite rewrite => Change(rewrite.Table, rewrite.Key, isParsed: false, growth: 0),
+        Operation.Get get => Read(get.Table, get.Key),
         Operation.Put put => Put(put),
         _ => [],
     };
@@ -116,12 +108,26 @@ public sealed class TransactionWork(IRowReader rows)
 
     private IEnumerable<bool> Visit(string table, ReadOnlyMemory<byte> key, bool isParsed, int growth)
     {
-        var row = Find(table, key);
-        row.Length ??= rows.Get(table, key.Span, rows.Position.Revision)?.Value.Length ?? 0;
+        var row = Measure(table, key);
         row.Length += growth;
-        Count(1 + (row.Length.Value / (isParsed ? ParsedBytesPerUnit : BytesPerUnit)), isLimited: row.IsVisited);
+        Count(1 + (row.Length!.Value / (isParsed ? ParsedBytesPerUnit : BytesPerUnit)), isLimited: row.IsVisited);
         row.IsVisited = true;
         return [true];
+    }
+
+    /// <summary>The limit of a result bounds how often a transaction gets a long row.</summary>
+    private IEnumerable<bool> Read(string table, ReadOnlyMemory<byte> key)
+    {
+        _ = Measure(table, key);
+        return [true];
+    }
+
+    private VisitedRow Measure(string table, ReadOnlyMemory<byte> key)
+    {
+        var row = Find(table, key);
+        row.Length ??= rows.Get(table, key.Span, rows.Position.Revision)?.Value.Length ?? 0;
+        row.IsRead = true;
+        return row;
     }
 
     private IEnumerable<bool> Read(Operation.Range range)
@@ -258,6 +264,8 @@ public sealed class TransactionWork(IRowReader rows)
     {
         /// <summary>The length of its value, as far as the transactions may have grown it; null before it is read.</summary>
         public long? Length { get; set; }
+
+        public bool IsRead { get; set; }
 
         public bool IsVisited { get; set; }
 

@@ -84,6 +84,29 @@ public sealed class BoundedWorkTests
         await walking;
     }
 
+    [Theory]
+    [InlineData("{'then':[{'op':'put','key':'a','value':'v'},{'op':'get','key':'KEY'}]}")]
+    [InlineData("{'if':[{'key':'KEY','exists':true}],'then':[{'op':'put','key':'a','value':'v'}]}")]
+    public async Task Short_write_that_reads_a_long_row_waits_for_a_turn(string body)
+    {
+        await using var node = await StartAsync();
+        await node.DoAsync($"PUT /v1/kv/long {new string('v', 500_000)}");
+        await node.DoAsync("PUT /v1/kv/short v");
+        var services = node.Node.Services;
+        var release = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
+        using var deadline = Deadline.Start(TimeSpan.FromMinutes(10), TimeProvider.System);
+        var holding = services.WriteTurns.RunAsync(
+            new OwnRequest(services), 16 << 20, () => release.Task, () => false, deadline);
+
+        var reading = node.DoAsync($"POST /v1/txn {body.Replace("KEY", "long", StringComparison.Ordinal)}");
+
+        await Eventually.HoldsAsync("it waits", () => services.WriteTurns.Waiting == 1);
+        await node.DoAsync($"POST /v1/txn {body.Replace("KEY", "short", StringComparison.Ordinal)}");
+        release.SetResult(true);
+        await holding;
+        await reading;
+    }
+
     [Fact]
     public async Task Large_write_without_a_leader_waits_for_a_turn()
     {

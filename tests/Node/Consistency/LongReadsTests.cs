@@ -6,6 +6,29 @@ namespace RaftCluster.Tests.Node.Consistency;
 public sealed class LongReadsTests
 {
     [Fact]
+    public async Task Turns_go_round_the_callers_and_their_checks_of_writes()
+    {
+        using var threads = new LongReads(1);
+        using var begin = new ManualResetEventSlim();
+        var done = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var order = new List<string>();
+        threads.Enqueue(default, () => begin.Wait(TestContext.Current.CancellationToken));
+        var flood = new ReadLane("flood", ChecksWrite: false);
+        for (var count = 0; count < 3; count++)
+        {
+            threads.Enqueue(flood, () => order.Add("flood"));
+        }
+
+        threads.Enqueue(flood, done.SetResult);
+        threads.Enqueue(new ReadLane("other", ChecksWrite: false), () => order.Add("other"));
+        threads.Enqueue(flood with { ChecksWrite = true }, () => order.Add("check"));
+        begin.Set();
+        await done.Task;
+
+        Assert.Equal(["flood", "other", "check", "flood", "flood"], order);
+    }
+
+    [Fact]
     public async Task A_read_that_takes_long_goes_on_elsewhere_and_ends_where_it_began()
     {
         using var threads = new LongReads(1);

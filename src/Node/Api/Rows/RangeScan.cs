@@ -49,7 +49,7 @@ internal sealed class RangeScan(RangeQuery asked, RowsQuery read)
     /// <summary>Counts the rows, and disposes of the view.</summary>
     public async ValueTask<long> CountAsync(RequestContext request, IRowReader view, long revision)
     {
-        var (pace, count) = (new Pace(request.Node.LongReads), 0L);
+        var (pace, count) = (request.BeginRead(), 0L);
         using (view)
         {
             if (_filter is null && view.CountAtOnce(_query.Table, _query.Range, revision) is { } all)

@@ -1,6 +1,5 @@
 using Google.Protobuf;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Wire;
 using RaftCluster.Node.Rpc;
@@ -162,7 +161,7 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
 
         using var view = reads.Read();
         var answer = new LeaseLeasesResponse { Header = headers.At(view.Position.Revision) };
-        var pace = new Pace(api.LongReads);
+        var pace = call.BeginRead();
         var found = new List<(long Created, long Id)>();
         foreach (var lease in LeaseRecord.All(view))
         {

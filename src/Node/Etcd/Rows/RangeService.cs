@@ -1,4 +1,3 @@
-using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Wire;
 using RaftCluster.Node.Rpc;
@@ -86,7 +85,7 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
     private static async ValueTask<Reply> ReadManyAsync(
         EtcdCall call, IRowReader rows, RangeRequest request, RangeResponse answer)
     {
-        var pace = new Pace(call.Node.LongReads);
+        var pace = call.BeginRead();
         if (call.IsStep || !RangeAnswer.IsInKeyOrder(request))
         {
             var refusal = await RangeAnswer.ReadAsync(answer, rows, request, call, pace);
@@ -133,7 +132,7 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
         using var parts = new RangeParts(rows, request);
         while (!parts.IsDone)
         {
-            var (part, pace) = (new RangeResponse(), new Pace(call.Node.LongReads));
+            var (part, pace) = (new RangeResponse(), call.BeginRead());
             call.Budget.Restart();
             var refusal = await parts.ReadAsync(part, RangeParts.PartBytes, call, pace);
 

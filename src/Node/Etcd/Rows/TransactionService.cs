@@ -81,7 +81,7 @@ internal sealed class TransactionService(
         }
 
         using var rows = reads.Read();
-        var pace = new Pace(api.LongReads);
+        var pace = call.BeginRead();
         var path = await TransactionPath.FindAsync(rows, request, pace, call.Aborted);
         var refusal = path.Check(rows);
         foreach (var range in path.Operations.Select(HistoryReads.RangeOf))
@@ -107,7 +107,7 @@ internal sealed class TransactionService(
         }
 
         using var rows = reads.Read();
-        var (isWhole, pace) = (true, new Pace(api.LongReads));
+        var (isWhole, pace) = (true, call.BeginRead());
         foreach (var (range, fill) in open)
         {
             var answer = new RangeResponse();
@@ -161,7 +161,7 @@ internal sealed class TransactionService(
     private async ValueTask<EtcdStatus?> FindFaultAsync(EtcdCall call, TxnRequest request)
     {
         using var rows = reads.Read();
-        var pace = new Pace(api.LongReads);
+        var pace = call.BeginRead();
         var fault = (await TransactionPath.FindAsync(rows, request, pace, call.Aborted)).Check(rows);
         await pace.EndAsync();
         return fault;
@@ -175,7 +175,7 @@ internal sealed class TransactionService(
         }
 
         using var rows = reads.Read();
-        var pace = new Pace(api.LongReads);
+        var pace = call.BeginRead();
         await pace.GoOnAsync(call.Aborted);
         var path = await TransactionPath.FindAsync(rows, request, pace, call.Aborted);
         var answer = new TxnResponse { Header = headers.At(rows.Position.Revision) };

@@ -77,7 +77,7 @@ internal sealed class ReadRange(RangeQuery asked) : RowsRead
 
     private async ValueTask StreamAsync(Call call, RangeScan scan, IRowReader view, long revision, bool lines)
     {
-        var pace = new Pace(call.Api.LongReads);
+        var pace = call.BeginRead();
         if (lines && asked.Limit is { } limit)
         {
             string? next = null;

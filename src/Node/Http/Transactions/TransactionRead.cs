@@ -1,5 +1,4 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Http.Leases;
 using RaftCluster.StateMachine;
 
@@ -32,7 +31,7 @@ internal sealed class TransactionRead(TransactionInput input, ReadOnlyMemory<byt
     /// <inheritdoc/>
     public override async ValueTask ShowAsync(Call call, IRowReader view)
     {
-        var pace = new Pace(call.Api.LongReads);
+        var pace = call.BeginRead();
         ValueTask sending;
         using (view)
         {
