@@ -1,5 +1,5 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Locks;
 
 namespace RaftCluster.Node.Leases;
 
@@ -16,25 +16,44 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
     /// <summary>How long a place is kept for a request that is sent again.</summary>
     internal static readonly TimeSpan Grace = TimeSpan.FromSeconds(1);
 
-    private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(5);
+    /// <summary>About what a waiter adds to its lock's row, beside its name and guards.</summary>
+    private const int BytesOfWaiter = 60;
 
+    private readonly AbandonedLeases _abandoned = new(consensus, time);
     private readonly Lock _gate = new();
     private readonly Dictionary<(string Lock, string Owner), Visitor> _visitors = [];
+    private readonly Dictionary<string, long> _queueBytes = new(StringComparer.Ordinal);
     private int _inGrace;
 
     /// <summary>A request has come. Dispose the result when it ends.</summary>
-    public Visit Enter(string name, string owner)
+    /// <param name="name">The lock.</param>
+    /// <param name="owner">Who asks.</param>
+    /// <param name="guardBytes">The length of the guards that it asks for.</param>
+    public Visit Enter(string name, string owner, long guardBytes = 0)
     {
         lock (_gate)
         {
             if (!_visitors.TryGetValue((name, owner), out var visitor))
             {
-                visitor = new Visitor(name, owner);
+                visitor = new Visitor(name, owner, BytesOfWaiter + owner.Length + guardBytes);
                 _visitors.Add((name, owner), visitor);
+                CountBytes(name, visitor.Bytes);
             }
 
             visitor.Requests++;
             return new Visit(this, visitor, visitor.Removal ?? Task.CompletedTask);
+        }
+    }
+
+    /// <summary>
+    /// About how long a lock's row is once all its open requests wait. Every node rewrites that for each who comes or
+    /// goes. The row itself would tell too little of requests that come together.
+    /// </summary>
+    public long BytesOfQueue(string name)
+    {
+        lock (_gate)
+        {
+            return Math.Min(_queueBytes.GetValueOrDefault(name), LockRow.MaximumLength);
         }
     }
 
@@ -149,9 +168,7 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
 
         try
         {
-            using var expiry = new CancellationTokenSource(_timeLimit, time);
-            var end = EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([.. leases], Term: 0)));
-            await consensus.ProposeAsync(end, Durability.Quorum, expiry.Token).ConfigureAwait(false);
+            await _abandoned.EndAsync(leases).ConfigureAwait(false);
         }
         finally
         {
@@ -172,6 +189,20 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
         if (visitor is { Requests: 0, Removal: null } && IsKnown(visitor))
         {
             _visitors.Remove((visitor.Lock, visitor.Owner));
+            CountBytes(visitor.Lock, -visitor.Bytes);
+        }
+    }
+
+    private void CountBytes(string name, long change)
+    {
+        var bytes = _queueBytes.GetValueOrDefault(name) + change;
+        if (bytes == 0)
+        {
+            _queueBytes.Remove(name);
+        }
+        else
+        {
+            _queueBytes[name] = bytes;
         }
     }
 
@@ -206,11 +237,14 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
     }
 
     /// <summary>An owner at a lock.</summary>
-    internal sealed class Visitor(string name, string owner)
+    internal sealed class Visitor(string name, string owner, long bytes)
     {
         public string Lock => name;
 
         public string Owner => owner;
+
+        /// <summary>About what it adds to the lock's row.</summary>
+        public long Bytes => bytes;
 
         public int Requests { get; set; }
 

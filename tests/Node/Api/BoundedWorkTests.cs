@@ -108,6 +108,28 @@ public sealed class BoundedWorkTests
     }
 
     [Fact]
+    public async Task Waiter_for_a_lock_with_a_long_queue_waits_for_a_turn()
+    {
+        await using var node = await StartAsync();
+        var services = node.Node.Services;
+        var others = Enumerable.Range(0, 100).Select(at => services.LockVisits.Enter("busy", $"other{at}")).ToList();
+        var release = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
+        using var deadline = Deadline.Start(TimeSpan.FromMinutes(10), TimeProvider.System);
+        var holding = services.WriteTurns.RunAsync(
+            new OwnRequest(services), 16 << 20, () => release.Task, () => false, deadline);
+
+        var waiter = node.DoAsync("PUT /v1/locks/busy?owner=x&ttl=1h&wait=1m");
+
+        await Eventually.HoldsAsync("it waits", () => services.WriteTurns.Waiting == 1);
+        await node.DoAsync("PUT /v1/locks/quiet?owner=x&ttl=1h&wait=1m");
+        release.SetResult(true);
+        await holding;
+        await waiter;
+        others.ForEach(visit => visit.Dispose());
+        await Eventually.HoldsAsync("nothing is counted", () => services.LockVisits.BytesOfQueue("busy") == 0);
+    }
+
+    [Fact]
     public async Task Large_write_without_a_leader_waits_for_a_turn()
     {
         await using var node = await StartAsync();

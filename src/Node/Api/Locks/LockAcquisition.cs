@@ -25,6 +25,9 @@ internal sealed class LockAcquisition : Write, IDisposable
 
     private NodeServices Node => _request.Node;
 
+    private long GuardBytes =>
+        _acquire.Guards.IsDefault ? 0 : _acquire.Guards.Sum(static guard => guard.Table.Length + guard.Prefix.Length);
+
     private TimeSpan Elapsed => Node.Time.GetElapsedTime(_begun);
 
     /// <summary>What is left of the time that the whole request may take.</summary>
@@ -41,10 +44,11 @@ internal sealed class LockAcquisition : Write, IDisposable
     public override async ValueTask<Decision> DecideAsync(
         RequestContext request, IdempotencyOptions? key, Deadline deadline)
     {
-        _visit ??= Node.LockVisits.Enter(_acquire.Name, _acquire.Owner);
+        _visit ??= Node.LockVisits.Enter(_acquire.Name, _acquire.Owner, GuardBytes);
         await _visit.Admitted;
         // A node that was paused finds requests whose clients have long gone elsewhere.
         request.Aborted.ThrowIfCancellationRequested();
+        request.Work = _acquire.Queue ? Node.LockVisits.BytesOfQueue(_acquire.Name) : 0;
         return await base.DecideAsync(request, key, deadline);
     }
 

@@ -49,11 +49,12 @@ internal sealed class LockRelease(Operation.ReleaseLock release)
     /// Ends the lease of a place, which is right also if its turn has come since. An entry of its own does that, so
     /// that the release means the same to nodes of every version.
     /// </summary>
-    private static async Task<Result> LeaveAsync(RequestContext request, LockWaiter place)
+    private async Task<Result> LeaveAsync(RequestContext request, LockWaiter place)
     {
         using var deadline = request.StartDeadline();
         var end = EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([place.Lease], Term: 0)));
-        if (await request.Node.Consensus.ProposeAsync(end, Durability.Quorum, deadline.Token) is Proposal.Done done)
+        request.Work = request.Node.LockVisits.BytesOfQueue(release.Name);
+        if (await request.Node.WriteTurns.ProposeAsync(request, end, deadline) is Proposal.Done done)
         {
             return new Result.LockReleased(done.Outcome.Revision);
         }
