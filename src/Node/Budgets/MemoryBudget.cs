@@ -60,8 +60,8 @@ internal sealed class MemoryBudget
     /// <summary>What it has at most.</summary>
     public long Maximum { get; }
 
-    /// <summary>How many times as much as stays available one token may hold.</summary>
-    public int TokenShare { get; private init; } = 1;
+    /// <summary>While so much stays available, a token may hold more than its share.</summary>
+    public long Plenty { get; private init; } = long.MaxValue;
 
     /// <summary>What it can really have at most: its root may have less than its maximum to lend.</summary>
     public long Limit => _root is null
@@ -103,7 +103,7 @@ internal sealed class MemoryBudget
     public long KeptForSmall => Unit == BudgetUnit.Bytes ? Guaranteed / 4 : 0;
 
     /// <summary>Adds a pool to a root, before anything is reserved.</summary>
-    public MemoryBudget AddPool(string name, long guaranteed, long maximum, int tokenShare = 1)
+    public MemoryBudget AddPool(string name, long guaranteed, long maximum, long plenty = long.MaxValue)
     {
         guaranteed = Math.Min(guaranteed, maximum);
         if (_root is not null || _promised + guaranteed > Maximum)
@@ -111,7 +111,7 @@ internal sealed class MemoryBudget
             throw new InvalidOperationException($"{Name} can't guarantee {guaranteed} to {name}");
         }
 
-        var pool = new MemoryBudget(this, name, guaranteed, maximum, Unit) { TokenShare = tokenShare };
+        var pool = new MemoryBudget(this, name, guaranteed, maximum, Unit) { Plenty = plenty };
         _promised += guaranteed;
         _pools.Add(pool);
         return pool;
@@ -215,8 +215,8 @@ internal sealed class MemoryBudget
         {
             var others = _owners.GetValueOrDefault(owner) - held;
             var isFirst = others == 0 && (mayGoAlone || Unit == BudgetUnit.Files || amount <= Small);
-            var share = owner == Anonymous ? 1 : TokenShare;
-            if (!isFirst && (others + amount) * WeightOf(owner) > left * share)
+            var isPlenty = owner != Anonymous && left >= Plenty;
+            if (!isFirst && !isPlenty && (others + amount) * WeightOf(owner) > left)
             {
                 return Verdict.BeyondOwner;
             }

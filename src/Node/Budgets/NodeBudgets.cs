@@ -14,9 +14,6 @@ internal sealed class NodeBudgets
     /// <summary>The guarantees of memory are stated in so many parts of the root. About half are promised.</summary>
     private const int Parts = 128;
 
-    /// <summary>An application with one token may use nearly all sockets that stay open.</summary>
-    private const int NearlyAll = 63;
-
     /// <summary>Makes the budgets of a node with this process's memory and plenty of files.</summary>
     public NodeBudgets()
         : this(MemoryPlan.OfProcess, files: 65_536, clientConnections: 32_768)
@@ -58,13 +55,16 @@ internal sealed class NodeBudgets
         // Both kinds of clients' sockets borrow from one part, so together they leave places for new connections.
         var reserve = clientConnections / 32;
         var held = clientConnections - (2 * reserve);
-        var busy = Math.Max(1, Math.Min(clientConnections / 2, BusyConnections.Maximum / ConnectionBytes));
         Crowd = Math.Max(SmallestCrowd, Math.Min(reserve, Connections.Guaranteed / ConnectionBytes / 4));
+        var busy = Math.Max(1, Math.Min(held - Crowd, BusyConnections.Maximum / ConnectionBytes));
+
+        // An application with one token may use nearly all sockets. Every caller needs busy ones, so more stay.
         Files = new MemoryBudget("files", held + outgoing, BudgetUnit.Files);
-        ClientSockets = Files.AddPool("client-sockets", reserve, held, NearlyAll);
-        BusySockets = Files.AddPool("busy-sockets", reserve, busy);
+        ClientSockets = Files.AddPool("client-sockets", reserve, held, plenty: Math.Max(1, held / 64));
+        BusySockets = Files.AddPool("busy-sockets", reserve, busy, plenty: Math.Max(1, busy / 8));
         WebhookSockets = Files.AddPool("webhook-sockets", outgoing / 2, outgoing / 2);
-        ForwardingSockets = Files.AddPool("forwarding-sockets", outgoing / 2, outgoing / 2, NearlyAll);
+        ForwardingSockets = Files.AddPool(
+            "forwarding-sockets", outgoing / 2, outgoing / 2, plenty: Math.Max(1, outgoing / 128));
     }
 
     /// <summary>How the heap is divided.</summary>

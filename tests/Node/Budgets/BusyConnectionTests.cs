@@ -39,16 +39,25 @@ public sealed class BusyConnectionTests : IDisposable
 
         Assert.InRange(feeds, 8900, 10_000);
         Assert.InRange(feeds + busy + budgets.Crowd, feeds + 300, 9700);
+    }
 
-        static int Fill(MemoryBudget pool, string owner) =>
-            Enumerable.Range(0, 10_000).Count(_ => pool.TryReserve(1, owner) is not null);
+    [Fact]
+    public void One_token_keeps_most_connections_busy_and_leaves_some_to_others()
+    {
+        var budgets = new NodeBudgets(MemoryPlan.OfProcess, files: 4096, clientConnections: 2048);
+        var pool = budgets.BusySockets;
+
+        var taken = Enumerable.Range(0, 7).Select(token => Fill(pool, $"token{token}")).ToList();
+
+        Assert.InRange(taken[0], pool.Limit * 7 / 8, pool.Limit);
+        Assert.DoesNotContain(0, taken);
     }
 
     [Theory]
-    [InlineData(true, "POST /v1/txn", 16)]
-    [InlineData(false, "POST /v3/auth/authenticate", 4)]
-    [InlineData(false, "GET /v3/watch", 4)]
-    [InlineData(false, "GET /v1/documents/notes/a", 4)]
+    [InlineData(true, "POST /v1/txn", 39)]
+    [InlineData(false, "POST /v3/auth/authenticate", 5)]
+    [InlineData(false, "GET /v3/watch", 5)]
+    [InlineData(false, "GET /v1/documents/notes/a", 5)]
     public async Task Unfinished_requests_take_only_their_callers_share(bool hasToken, string line, int share)
     {
         var file = Path.Combine(_folder.Path, "tokens");
@@ -82,4 +91,7 @@ public sealed class BusyConnectionTests : IDisposable
         _slow.ForEach(client => client.Dispose());
         await Eventually.HoldsAsync("all is back", () => pool.Used == 0);
     }
+
+    private static int Fill(MemoryBudget pool, string owner) =>
+        Enumerable.Range(0, 10_000).Count(_ => pool.TryReserve(1, owner) is not null);
 }
