@@ -41,4 +41,6 @@ internal sealed class LogGoneException(string data) : LogDamageException(
 /// <param name="offset">Where in it, in bytes.</param>
 /// <param name="what">What it has, in a few words.</param>
 internal sealed class NewerFormatException(string path, long offset, string what) : LogDamageException(
-    path, offset, $"{path} has {what}: a newer version wrote it, and this one must not touch it (docs/operate/upgrade.md)");
+    path,
+    offset,
+    $"{path} has {what}: a newer version wrote it, and this one must not touch it (docs/operate/upgrade.md)");

@@ -33,7 +33,8 @@ internal enum FrameKind : byte
 
 /// <summary>
 /// The frames between nodes, all numbers little-endian: <c>length:u32 (of what follows), kind:u8, body</c>. A
-/// connection carries one kind of request, each answered before the next; docs/internals/formats/peer.md lists the bodies.
+/// connection carries one kind of request, each answered before the next; docs/internals/formats/peer.md lists the
+/// bodies.
 /// </summary>
 internal static partial class Frame
 {

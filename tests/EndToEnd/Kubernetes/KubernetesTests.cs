@@ -9,8 +9,8 @@ using RaftCluster.Tests.StateMachine;
 namespace RaftCluster.Tests.EndToEnd.Kubernetes;
 
 /// <summary>
-/// The steps of docs/operate/kubernetes.md with the real control plane. It runs only where <c>RAFT_KUBERNETES</c> names the
-/// folder of Kubernetes' programs, as <c>.ci/kubernetes</c> does.
+/// The steps of docs/operate/kubernetes.md with the real control plane. It runs only where <c>RAFT_KUBERNETES</c>
+/// names the folder of Kubernetes' programs, as <c>.ci/kubernetes</c> does.
 /// </summary>
 public sealed partial class KubernetesTests
 {
