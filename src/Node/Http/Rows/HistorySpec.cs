@@ -48,7 +48,8 @@ internal static class HistorySpec
         Description =
             "With all that was acknowledged before the request, unless it asks for less (Raft-Consistency). It "
             + "is never passed on to another node: ask a follower to spare the leader. "
-            + "docs/internals/formats/backup.md has the format. Without its end, or the digest behind it, it is not whole.",
+            + "docs/internals/formats/backup.md has the format. "
+            + "Without its end, or the digest behind it, it is not whole.",
         Parameters =
         [
             InQuery(
