@@ -90,6 +90,8 @@ internal static class DefaultSlips
             + $"The word itself is {{\"constant\":\"{word}\"}}";
     }
 
-    private static bool Has(TableDefinition? stored, string name, JsonElement settled) => stored?.Columns.Any(column =>
-        column.Name == name && column.Default is ColumnDefault.Constant constant && constant.Json.AsSpan().SequenceEqual(JsonText.Of(settled))) is true;
+    private static bool Has(TableDefinition? stored, string name, JsonElement settled) =>
+        stored is { IsFree: false } && stored.Columns.Any(column =>
+            column.Name == name && column.Default is ColumnDefault.Constant constant
+            && constant.Json.AsSpan().SequenceEqual(JsonText.Of(settled)));
 }

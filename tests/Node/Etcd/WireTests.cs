@@ -32,6 +32,20 @@ public sealed class WireTests
         },
         iter: 2000);
 
+    [Theory]
+    [InlineData(new byte[] { 0x7a, 0 })]
+    [InlineData(new byte[] { 0x7b, 0x78, 0, 0x7c })]
+    public void Unknown_fields_are_not_kept(byte[] field)
+    {
+        var put = new PutRequest { Key = ByteString.CopyFromUtf8("a") };
+        byte[] message = [.. put.ToByteArray(), .. Enumerable.Repeat(field, 1000).SelectMany(static one => one)];
+
+        var (read, fault) = Read([GrpcFrames.Frame(message)]);
+
+        Assert.Null(fault);
+        Assert.Equal(put.CalculateSize(), Assert.Single(read).CalculateSize());
+    }
+
     [Fact]
     public void A_damaged_stream_ends_with_messages_or_a_refusal() => Gen.Select(
         _puts.Array[1, 3], Gen.Select(Gen.Int[0, int.MaxValue], Gen.Byte).Array[1, 4], Gen.Int[0, 10], Gen.Int[1, 50]).Seeded().Sample(

@@ -235,7 +235,7 @@ internal static class GrpcFrames
             GrpcTraffic.Received.Add(length);
             return ReadPrefix(buffer).IsCompressed
                 ? Decompress(body, parser, longest, memory)
-                : (parser.ParseFrom(body), null);
+                : (KnownFields<T>.ParserOf(parser).ParseFrom(body), null);
         }
         catch (InvalidDataException damaged)
         {
@@ -272,7 +272,7 @@ internal static class GrpcFrames
         }
 
         return memory.TryHold(plain.WrittenCount)
-            ? (parser.ParseFrom(plain.WrittenSpan), null)
+            ? (KnownFields<T>.ParserOf(parser).ParseFrom(plain.WrittenSpan), null)
             : (null, EtcdStatus.TooManyRequests);
     }
 
@@ -281,5 +281,17 @@ internal static class GrpcFrames
         Span<byte> prefix = stackalloc byte[PrefixLength];
         buffer.Slice(0, PrefixLength).CopyTo(prefix);
         return (prefix[0] != 0, BinaryPrimitives.ReadUInt32BigEndian(prefix[1..]));
+    }
+
+    /// <summary>
+    /// A message is charged by its length on the wire. Its unknown fields would be kept, at up to a hundred times that.
+    /// </summary>
+    private static class KnownFields<T>
+        where T : class, IMessage<T>
+    {
+        private static MessageParser<T>? _parser;
+
+        public static MessageParser<T> ParserOf(MessageParser<T> parser) =>
+            _parser ??= parser.WithDiscardUnknownFields(true);
     }
 }
