@@ -85,6 +85,9 @@ public sealed record NodeOptions
     /// <summary>What those files hold, once the node has read them.</summary>
     internal NodeSecurity Security { get; init; } = NodeSecurity.None;
 
+    /// <summary>Carries the requests to other nodes and sites in a simulation, where the node opens no port.</summary>
+    internal HttpMessageHandler? Network { get; init; }
+
     /// <summary>Whether the node stops when its standard input ends, as it does when the process that started it is gone.</summary>
     public bool ExitWithParent { get; init; }
 

@@ -31,6 +31,9 @@ internal sealed class LongReads : IDisposable
     /// </summary>
     public MemoryBudget Waiting { get; init; } = new("waiting-rows", long.MaxValue);
 
+    /// <summary>Measures the turns. A simulation stops this clock, so that its reads stay on its one thread.</summary>
+    public Func<long> Milliseconds { get; set; } = static () => Environment.TickCount64;
+
     /// <summary>Has a read go on, behind those that wait in its lane.</summary>
     public void Enqueue(ReadLane lane, Action read)
     {
@@ -137,7 +140,7 @@ internal sealed class Pace(LongReads threads, ReadLane lane = default)
 
     private const int RowsBetweenLooks = 16;
 
-    private long _end = Environment.TickCount64 + FirstTurn;
+    private long _end = threads.Milliseconds() + FirstTurn;
     private int _rows;
     private Reservation? _held;
 
@@ -148,7 +151,7 @@ internal sealed class Pace(LongReads threads, ReadLane lane = default)
     public bool IsOver => ++_rows % RowsBetweenLooks == 0 && IsLate;
 
     /// <summary>As <see cref="IsOver"/>, after a step that may have taken long by itself.</summary>
-    public bool IsLate => Environment.TickCount64 - _end is > 0 and var late
+    public bool IsLate => threads.Milliseconds() - _end is > 0 and var late
         && (!IsLong || threads.AnyWaits || late > Overtime);
 
     /// <summary>Goes on when it is this read's turn again.</summary>
@@ -176,7 +179,7 @@ internal sealed class Pace(LongReads threads, ReadLane lane = default)
         public void GetResult()
         {
             pace._held?.Dispose();
-            pace._end = Environment.TickCount64 + Turn;
+            pace._end = pace.Threads.Milliseconds() + Turn;
         }
 
         public void OnCompleted(Action continuation) => UnsafeOnCompleted(continuation);

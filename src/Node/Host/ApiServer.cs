@@ -7,10 +7,11 @@ namespace RaftCluster.Node.Host;
 
 /// <summary>The side of a running node that clients see. It stops its parts in their order.</summary>
 /// <param name="api">The parts that requests use.</param>
-/// <param name="listener">The port.</param>
+/// <param name="listener">The port; null in a simulation.</param>
 /// <param name="keeper">Keeps an idle node's staleness known.</param>
 /// <param name="ending">Ends the requests that wait.</param>
-internal sealed class ApiServer(Http.HttpServices api, ApiListener listener, FreshnessKeeper keeper, CancellationTokenSource ending) : IAsyncDisposable
+internal sealed class ApiServer(
+    Http.HttpServices api, ApiListener? listener, FreshnessKeeper keeper, CancellationTokenSource ending) : IAsyncDisposable
 {
     /// <summary>How long requests may go on undisturbed once the node does not lead and nobody new comes: a write takes milliseconds.</summary>
     private static readonly TimeSpan _longestRest = TimeSpan.FromMilliseconds(250);
@@ -33,7 +34,7 @@ internal sealed class ApiServer(Http.HttpServices api, ApiListener listener, Fre
         BackgroundTasks.StartJob("closing of rooms", api.Rooms.StopAsync);
         api.Feeds.Stop();
         ending.CancelAfter(_longestRest);
-        await listener.StopAsync(cancellation);
+        await (listener?.StopAsync(cancellation) ?? Task.CompletedTask);
     }
 
     /// <inheritdoc/>
@@ -44,7 +45,7 @@ internal sealed class ApiServer(Http.HttpServices api, ApiListener listener, Fre
         await api.Subscriptions.DisposeAsync();
         await api.Sites!.DisposeAsync();
         api.Feeds.Stop();
-        listener.Dispose();
+        listener?.Dispose();
         await api.Feeds.DisposeAsync();
         api.LongReads.Dispose();
         api.Forwarder.Dispose();

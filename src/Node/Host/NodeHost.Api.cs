@@ -64,11 +64,7 @@ internal sealed partial class NodeHost
         var budgets = connections.Budgets;
         var freshness = new Freshness(time);
         var gate = new ReadGate(consensus, store, freshness);
-        var forwarder = new Forwarder(
-            options.Node,
-            options.Members.Where(member => member.Id != options.Node),
-            options.Security,
-            () => consensus.Status.Members.Select(member => member.Member));
+        var forwarder = new Forwarder(options, time, () => consensus.Status.Members.Select(member => member.Member));
         var log = logging.CreateLogger("RaftCluster.Node.Http");
         var ending = new CancellationTokenSource();
         var health = new Health(consensus, store, checkWritable, time)
@@ -139,7 +135,11 @@ internal sealed partial class NodeHost
 
         try
         {
-            var listener = await ApiListener.StartAsync(options.HttpEndPoint, new Dispatcher(api).InvokeAsync, logging, time, connections.Http, options.Security.Certificates?.ForClients);
+            var listener = options.Network is not null
+                ? null
+                : await ApiListener.StartAsync(
+                    options.HttpEndPoint, new Dispatcher(api).InvokeAsync, logging, time, connections.Http,
+                    options.Security.Certificates?.ForClients);
             var site = new LocalSite(
                 consensus, store, api.Definitions, time,
                 (transaction, weight) => RoomForWrites.RefuseMerge(api, transaction, weight))

@@ -76,6 +76,7 @@ internal sealed record LocalSite(
         SiteRow site, StagedParts staged, ReadOnlyMemory<byte> changes, IEnumerable<Table> tables,
         CancellationToken stop)
     {
+        Invariant.Holds(site.Revision > 0, "a link writes only a row that it has read");
         (site, staged, changes) = await StageAsync(site, staged, changes, stop);
         (site, var puts) = site.ToPuts(MayKeepCopiesApart(site));
         var prefix = staged.Count > 0 ? StagedParts.PrefixOf(site.Name) : [];
@@ -157,8 +158,7 @@ internal sealed record LocalSite(
             throw new LinkFault(LinkReason.Here, full);
         }
 
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        limit.CancelAfter(_proposal);
+        using var limit = new TimeLimit(_proposal, Time, stop);
         return await Consensus.ProposeAsync(encoded, Durability.Quorum, limit.Token) switch
         {
             Proposal.Done { Outcome: Outcome.Transacted { Succeeded: true } done } => done.Revision,

@@ -66,8 +66,7 @@ internal sealed class LostVersions(IProposer consensus, IStateMachine store, Tim
     {
         foreach (var keys in InParts(Find(table, upTo)))
         {
-            using var limit = CancellationTokenSource.CreateLinkedTokenSource(stop);
-            limit.CancelAfter(_proposal);
+            using var limit = new TimeLimit(_proposal, time, stop);
             var removal = Transaction.Of([.. keys.Select(static key => new Operation.Delete(SystemTables.Conflicts, key))]);
             if (await consensus.ProposeAsync(EntryCodec.EncodeTransaction(removal), Durability.Quorum, limit.Token) is not Proposal.Done)
             {

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Sites;
@@ -26,8 +27,7 @@ internal sealed class OwnHistory(LocalSite local)
         }
 
         // A follower may have told the other site of a revision that this leader has yet to apply.
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        limit.CancelAfter(_confirmation);
+        using var limit = new TimeLimit(_confirmation, local.Time, stop);
         var read = await local.Consensus.ConfirmLeadershipAsync(limit.Token)
             ?? throw new LinkFault(LinkReason.Here, "this cluster commits no writes now");
         await local.Consensus.WaitForAppliedAsync(read.Index, limit.Token);

@@ -1,4 +1,5 @@
 using System.Buffers;
+using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Sites;
@@ -8,7 +9,8 @@ namespace RaftCluster.Node.Sites;
 /// the node's memory.
 /// </summary>
 /// <param name="mostBytes">About how long a part is.</param>
-internal sealed class PageBody(int mostBytes) : IDisposable
+/// <param name="time">Measures silence.</param>
+internal sealed class PageBody(int mostBytes, TimeProvider time) : IDisposable
 {
     private readonly ChangeJoiner _joiner = new();
     private ArrayBufferWriter<byte> _bytes = null!;
@@ -53,7 +55,7 @@ internal sealed class PageBody(int mostBytes) : IDisposable
 
     private async Task FillAsync(long length, CancellationToken stop)
     {
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        using var limit = new TimeLimit(_silence, time, stop);
         while (!IsAtEnd && _bytes.WrittenCount < length)
         {
             limit.CancelAfter(_silence);

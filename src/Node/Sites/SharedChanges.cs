@@ -124,6 +124,7 @@ internal sealed class SharedChanges
         while (_count < MostChanges && next - from < MostLooked && _changes.WrittenCount < MostBytes
             && _read < MostRead && walk.NextTransaction())
         {
+            Invariant.Holds(walk.Revision >= next, "a page has its transactions once, and in the order of the log");
             _cut = TellTransaction(walk, default);
             (next, last) = (walk.Revision + 1, new HistoryMark(walk.Revision, walk.Time));
         }

@@ -3,12 +3,14 @@ using System.Net;
 using System.Net.Http.Headers;
 using System.Text.Json;
 using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Sites;
 
 /// <summary>Sends requests to other sites, with the tokens and certificates that they want.</summary>
 /// <param name="options">The node's options.</param>
-internal sealed class SiteClient(NodeOptions options) : IDisposable
+/// <param name="time">Measures silence.</param>
+internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisposable
 {
     /// <summary>How long a site holds a request while it has nothing to tell.</summary>
     public static readonly TimeSpan Poll = TimeSpan.FromSeconds(2);
@@ -18,7 +20,7 @@ internal sealed class SiteClient(NodeOptions options) : IDisposable
     private readonly ConcurrentDictionary<Uri, long> _failed = new();
     private readonly TableLists _heard = new();
     private readonly SiteTokens _tokens = new(options.SiteTokens);
-    private readonly HttpClient _http = new(new SocketsHttpHandler
+    private readonly HttpClient _http = new(options.Network ?? new SocketsHttpHandler
     {
         UseProxy = false,
         AllowAutoRedirect = false,
@@ -69,8 +71,7 @@ internal sealed class SiteClient(NodeOptions options) : IDisposable
     public async Task<SitePage> AskAsync(
         OwnSite own, string site, Uri url, string query, TimeSpan silence, PageBody body, CancellationToken stop)
     {
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        limit.CancelAfter(silence);
+        using var limit = new TimeLimit(silence, time, stop);
         using var request = new HttpRequestMessage(
             HttpMethod.Get,
             At(url, $"/v1/sites/{own.Name}/changes?id={SiteIds.Text(own.Id)}&lineage={SiteIds.Text(own.Lineage)}&{query}"));

@@ -1,5 +1,5 @@
 using System.Globalization;
-using System.Security.Cryptography;
+using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Sites;
@@ -20,7 +20,7 @@ internal static class SiteIds
     public static bool BeganWithRows(ulong baseOrigin) => (baseOrigin & WithRows) != 0;
 
     public static ulong New(string site) =>
-        (SiteNames.HashOf(site) << 32) | (uint)RandomNumberGenerator.GetInt32(1, int.MaxValue);
+        (SiteNames.HashOf(site) << 32) | (uint)RandomNumbers.Next(1, int.MaxValue);
 
     public static string Text(ulong id) => id.ToString("x16", CultureInfo.InvariantCulture);
 

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consistency;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
@@ -44,7 +45,7 @@ internal sealed class SiteKeeper : IAsyncDisposable
         _options = options;
         _log = log;
         _origin = new SpareOrigin(local);
-        Client = new SiteClient(options);
+        Client = new SiteClient(options, local.Time);
         Warnings = new SiteWarnings(local, LinkOf, options.SiteBacklog, log);
         if (FindNewIdentity() is null)
         {
@@ -149,7 +150,7 @@ internal sealed class SiteKeeper : IAsyncDisposable
         // That is hourly with the default of a week.
         var sweep = TimeSpan.FromSeconds(Math.Clamp(_options.SiteBacklog.TotalSeconds / (7 * 24), 1, 3600));
         await Task.WhenAll(
-            RepeatAsync(() => _wake.WaitAsync(_look, over), () => KeepAsync(over), over),
+            RepeatAsync(() => WaitForWakeAsync(over), () => KeepAsync(over), over),
             RepeatAsync(() => Task.Delay(_look, _local.Time, over), () => lost.KeepAsync(over).AsTask(), over),
             RepeatAsync(() => Task.Delay(_look, _local.Time, over), () => orphans.SweepAsync(over), over),
             RepeatAsync(
@@ -157,6 +158,13 @@ internal sealed class SiteKeeper : IAsyncDisposable
                 () => _links.IsEmpty ? Task.CompletedTask : tombstones.SweepAsync(over),
                 over));
         await EndAsync(_links.Keys);
+    }
+
+    private async Task WaitForWakeAsync(CancellationToken over)
+    {
+        using var limit = new TimeLimit(_look, _local.Time, over);
+        await _wake.WaitAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        over.ThrowIfCancellationRequested();
     }
 
     private Task RepeatAsync(Func<Task> pause, Func<Task> act, CancellationToken over) =>

@@ -1,5 +1,6 @@
 using System.Globalization;
 using RaftCluster.Node.Configuration;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Sites;
@@ -79,7 +80,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         var from = _cursor.Next;
         var wait = Duration.Format(!_isAtRest ? TimeSpan.Zero : _comparison is null ? SiteClient.Poll : _gather);
         var query = string.Create(CultureInfo.InvariantCulture, $"from={from}&wait={wait}");
-        using var body = new PageBody(StagedParts.Longest);
+        using var body = new PageBody(StagedParts.Longest, local.Time);
         var page = await AskAsync(own, site, query, body, stop);
         var head = page.Head;
         _isAtRest = false;
@@ -149,7 +150,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         }
 
 #if CHAOS
-        page = StateMachine.Mutant.Is(StateMachine.SiteMutants.IgnorePosition) && _failures > 0 ? new SitePage(head with { Next = head.Revision + 1 }, default) : page;
+        page = Mutant.Is(SiteMutants.IgnorePosition) && _failures > 0 ? new SitePage(head with { Next = head.Revision + 1 }, default) : page;
 #endif
         var count = await FollowAsync(own, site, page, body, followed, stop);
         foreach (var table in followed.Where(table => table.Told.Revision < head.Next))
@@ -229,6 +230,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         OwnSite own, SiteRow site, SitePage page, PageBody body, List<LinkedTable> followed, CancellationToken stop)
     {
         var (head, heard) = (page.Head, new HeardPage(local, own, followed));
+        Invariant.Holds(head.Site.Id == site.Id, "a position counts only under the id that gave it");
         await heard.AddAsync(page.Changes, stop);
         while (!body.IsAtEnd)
         {
@@ -285,7 +287,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
     /// <summary>Asks for a page of a copy, which is short enough to be read whole.</summary>
     private async Task<SitePage> AskAsync(OwnSite own, SiteRow site, string query, CancellationToken stop)
     {
-        using var body = new PageBody(int.MaxValue);
+        using var body = new PageBody(int.MaxValue, local.Time);
         return await AskAsync(own, site, query, body, stop);
     }
 

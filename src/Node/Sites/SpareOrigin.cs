@@ -1,4 +1,4 @@
-using System.Security.Cryptography;
+using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Sites;
@@ -94,9 +94,10 @@ internal sealed class SpareOrigin(LocalSite local)
         ulong spare;
         do
         {
-            spare = own.Id ^ (uint)RandomNumberGenerator.GetInt32(1, MaximumSpares + 1);
+            spare = own.Id ^ (uint)RandomNumbers.Next(1, MaximumSpares + 1);
         }
         while (spare == own.Origin);
+        Invariant.Holds(spare != own.Id && spare >> 32 == own.Id >> 32, "a spare origin is another one of this site");
         return (own with { Origin = spare }).ToReplace(rows);
     }
 

@@ -1,3 +1,5 @@
+using RaftCluster.Node.Consensus;
+
 namespace RaftCluster.Node.Subscriptions;
 
 /// <content>What follows from a failure: a retry, a pause of the receiver, or a dead letter.</content>
@@ -131,7 +133,7 @@ internal sealed partial class Ledger
 
         // The jitter keeps events that failed together from coming back together.
         var scheduled = _definition.Retries.ElementAtOrDefault(pending.Attempts - 1);
-        Delay(pending, after ?? scheduled * (1 + (Random.Shared.NextDouble() / 10)));
+        Delay(pending, after ?? scheduled * (1 + (RandomNumbers.Next(0, 1000) / 10_000.0)));
     }
 
     private void NoteFailure(PendingEvent pending, string why)

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using RaftCluster.Node.Changes;
+using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Subscriptions;
 
@@ -33,8 +34,7 @@ internal sealed partial class Subscription : IEventSink
         if (Volatile.Read(ref _caughtUp) < revision)
         {
             _needed.Raise();
-            using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-            limit.CancelAfter(_longestCatchUp);
+            using var limit = new TimeLimit(_longestCatchUp, _services.Time, cancellation);
             _ = await WaitUntilAsync(() => _caughtUp >= revision || _ledger.Window.IsFull || _isLost, limit.Token);
         }
     }

@@ -207,8 +207,8 @@ internal sealed partial class Subscription
     {
         var part = progress is null ? ProgressPart.None : ProgressPart.Position;
         var save = new Operation.SaveProgress(Name, part, progress?.ToArray(), _term, Revision);
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation, Over);
-        limit.CancelAfter(_proposalTimeout);
+        using var timeout = new TimeLimit(_proposalTimeout, _services.Time, cancellation);
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, Over);
         var transaction = EntryCodec.EncodeTransaction(Transaction.Of([save, .. rows]));
         var proposal = await _services.Consensus.ProposeAsync(transaction, Durability.Quorum, limit.Token);
         if (proposal is Proposal.Done { Outcome: Outcome.Failed { Kind: FailureKind.TableChanged } })

@@ -157,7 +157,7 @@ internal sealed class SubscriptionKeeper(SubscriptionServices services) : IAsync
 
                 // All save at the same moment, so that they share an entry.
                 Served().ForEach(subscription => subscription.Tick(savesReach: looks));
-                await Task.Delay(_tick, over);
+                await Task.Delay(_tick, services.Time, over);
             }
         }
         finally

@@ -83,14 +83,19 @@ internal static class LocalWrites
             time = Math.Max(time, SharedRows.LatestIn(before.Seen) + 1);
         }
 
-#if CHAOS
-        time = Mutant.Is(SiteMutants.TimeWithoutStep) ? rows.Time : time;
-#endif
         for (var at = 0; at < written?.Count; at++)
         {
             var (table, row, place, held) = written[at];
             var before = held ?? VersionsBefore(rows, table, row, rows.Find(SystemTables.Versions, place));
-            var versions = Write(rows, shared, table, row, before, Stamp.At(time, shared.OriginIn(table)));
+            var stamp = Stamp.At(time, shared.OriginIn(table));
+            // A stored row may have any time, also the last one.
+            Invariant.Holds(
+                SharedRows.LatestIn(before.Seen) is var latest && (time > latest || latest == long.MaxValue),
+                "a write is later than all that its site has seen of the row");
+#if CHAOS
+            stamp = Mutant.Is(SiteMutants.TimeWithoutStep) ? Stamp.At(rows.Time, stamp.Origin) : stamp;
+#endif
+            var versions = Write(rows, shared, table, row, before, stamp);
             var expiry = shared.HasSecondRules
                 ? ExpiryLeases.ExpiryOfWrite(rows, shared, row.Held.Lease, place)
                 : default;

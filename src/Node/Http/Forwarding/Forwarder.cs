@@ -23,6 +23,7 @@ internal sealed class Forwarder : IDisposable
     private readonly HttpMessageInvoker _http;
     private readonly string _node;
     private readonly NodeSecurity _security;
+    private readonly TimeProvider _time;
 
     private static readonly TimeSpan _between = TimeSpan.FromSeconds(2);
 
@@ -31,14 +32,13 @@ internal sealed class Forwarder : IDisposable
 
     private readonly CancellationTokenSource _end = new();
 
-    /// <param name="node">This node.</param>
-    /// <param name="others">The other nodes, each of which may lead one day.</param>
-    /// <param name="security">By what nodes know each other.</param>
+    /// <param name="options">The node's options.</param>
+    /// <param name="time">The clock.</param>
     /// <param name="known">The members as they are at the moment.</param>
-    public Forwarder(string node, IEnumerable<Member> others, NodeSecurity security, Func<IEnumerable<Member>> known)
+    public Forwarder(NodeOptions options, TimeProvider time, Func<IEnumerable<Member>> known)
     {
-        (_node, _security) = (node, security);
-        _http = new HttpMessageInvoker(security.Secure(new SocketsHttpHandler
+        (_node, _security, _time) = (options.Node, options.Security, time);
+        _http = new HttpMessageInvoker(options.Network ?? _security.Secure(new SocketsHttpHandler
         {
             UseProxy = false,
             UseCookies = false,
@@ -53,7 +53,7 @@ internal sealed class Forwarder : IDisposable
             KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
             PooledConnectionIdleTimeout = Timeout.InfiniteTimeSpan,
         }, known));
-        foreach (var other in others)
+        foreach (var other in options.Members.Where(member => member.Id != options.Node))
         {
             BackgroundTasks.Start("forwarding connection", end => KeepConnectedAsync(other, end), _end.Token);
         }
@@ -217,7 +217,7 @@ internal sealed class Forwarder : IDisposable
             () => cluster.Status.Leader is { } leader && leader.Id != _node ? leader : null,
             (leader, end) => ProbeAsync(leader, _probeLimit, end),
             log);
-        BackgroundTasks.Start("reach of the leader's HTTP port", watch.RunAsync, _end.Token);
+        BackgroundTasks.Start("reach of the leader's HTTP port", end => watch.RunAsync(_time, end), _end.Token);
         return watch;
     }
 
@@ -235,8 +235,7 @@ internal sealed class Forwarder : IDisposable
             // Headers as those of a write: the other node's server has code of its own for such, which is compiled at the first.
             request.Headers.TryAddWithoutValidation(HeaderNames.Wait, Duration.Format(_between));
             request.Headers.TryAddWithoutValidation(HeaderNames.ForwardedBy, _node);
-            using var limit = CancellationTokenSource.CreateLinkedTokenSource(end);
-            limit.CancelAfter(timeLimit);
+            using var limit = new TimeLimit(timeLimit, _time, end);
             using var answer = await _http.SendAsync(request, limit.Token);
             return null;
         }
@@ -271,7 +270,7 @@ internal sealed class Forwarder : IDisposable
             while (true)
             {
                 _ = await ProbeAsync(other, _between, end);
-                await Task.Delay(_between, end);
+                await Task.Delay(_between, _time, end);
             }
         }
         catch (OperationCanceledException) when (end.IsCancellationRequested)

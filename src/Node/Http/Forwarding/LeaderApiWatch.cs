@@ -20,11 +20,11 @@ internal sealed partial class LeaderApiWatch(
         _failure is { Count: >= FailuresInARow } failure && failure.Leader == id ? failure.Why : null;
 
     /// <summary>Tries it now and then, until it is told to stop.</summary>
-    public async Task RunAsync(CancellationToken stop)
+    public async Task RunAsync(TimeProvider time, CancellationToken stop)
     {
         while (true)
         {
-            await Task.Delay(_between, stop);
+            await Task.Delay(_between, time, stop);
             await TryAsync(stop);
         }
     }
