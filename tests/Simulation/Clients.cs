@@ -74,6 +74,7 @@ internal sealed class Clients(SimulatedCluster cluster, World world)
 
         var request = $"{(value is null ? "deletes" : $"puts {value}")} over [{string.Join(' ', write.Replaces)}]";
         Record(row, process, write.Start, $"{request}: {outcome?.GetType().Name ?? "no response"}");
+        cluster.Quorums.Check(table, row);
     }
 
     private static byte[] KeyOf(RowHistory row) => Encoding.UTF8.GetBytes(row.Key);
@@ -150,7 +151,8 @@ internal sealed class Clients(SimulatedCluster cluster, World world)
             (await process.Node.Pages.ReadAsync(known, KeyRange.All, descending: false, table.Options, token)).Page);
         foreach (var row in page is { Rest: null } ? table.Rows : [])
         {
-            string[] shown = [.. page!.Rows.Where(one => one.Key.SequenceEqual(KeyOf(row))).Select(one => ValueOf(one.Row))];
+            string[] shown =
+                [.. page!.Rows.Where(one => one.Key.SequenceEqual(KeyOf(row))).Select(one => ValueOf(one.Row))];
             Record(row, process, start, $"lists [{string.Join(' ', shown)}]");
             Judge(table, row, "list", row.Judge(shown, start, wasCovered && IsCovered(table)));
         }

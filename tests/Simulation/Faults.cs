@@ -7,7 +7,7 @@ namespace RaftCluster.Tests.Simulation;
 /// </summary>
 internal sealed class Faults(SimulatedCluster cluster, World world, Clients clients, Operators operators)
 {
-    /// <summary>Injects faults for some time. The time for which the cluster settles in between does not count.</summary>
+    /// <summary>Injects faults for some time. The time in which the cluster settles does not count.</summary>
     public async Task RunAsync(TimeSpan time)
     {
         Action<SimulatedNode, TimeSpan>[] all =
@@ -177,8 +177,8 @@ internal sealed class Faults(SimulatedCluster cluster, World world, Clients clie
     }
 
     /// <summary>
-    /// Recovers a voter whose log lacks the newest table, and follows docs/replicate/placement.md. The next table gets the
-    /// revision of the lost one. The replicas are equal before, so the other tables must lose nothing.
+    /// Recovers a voter whose log lacks the newest table, and follows docs/replicate/placement.md. The next table
+    /// gets the revision of the lost one. The replicas are equal before, so the other tables must lose nothing.
     /// </summary>
     private async Task RecoverAsync(SimulatedNode drawn)
     {
@@ -195,7 +195,8 @@ internal sealed class Faults(SimulatedCluster cluster, World world, Clients clie
         log.Recover(survivor);
         survivor.LagsUntil = survivor.DownUntil = TimeSpan.Zero;
         survivor.Process = new NodeProcess(cluster, survivor);
-        var next = new SimulatedTable($"t{cluster.Tables.Count}", Promise.Majority, keepsVersions: false, cluster.MaxSkew);
+        var next = new SimulatedTable(
+            $"t{cluster.Tables.Count}", Promise.Majority, keepsVersions: false, cluster.MaxSkew);
         await cluster.CreateAsync(survivor.Process, next);
         cluster.Tables.Add(next);
         members.ForEach(node => node.SavedFolder = null);

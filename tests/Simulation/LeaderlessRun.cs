@@ -1,6 +1,3 @@
-using Microsoft.Extensions.Logging;
-using RaftCluster.Node.Consensus;
-
 namespace RaftCluster.Tests.Simulation;
 
 /// <summary>One run of tables without a leader. The seed draws the cluster, the tables and all that happens.</summary>
@@ -11,16 +8,13 @@ internal static class LeaderlessRun
 
     private static readonly TimeSpan _faultTime = TimeSpan.FromSeconds(90);
 
-    /// <returns>The world at its end, and how many writes were acknowledged.</returns>
-    public static async Task<(World World, int Written)> RunAsync(int seed)
+    /// <returns>How many writes were acknowledged.</returns>
+    public static async Task<int> RunAsync(World world)
     {
-        var world = new World(seed);
         using var cluster = new SimulatedCluster(world);
         var clients = new Clients(cluster, world);
-        var time = new ProcessTime(world, TimeSpan.Zero);
-        new TaskFailures(new FailureLog(world), (_, why) => world.Fail(why), time).UseForProcess();
         await world.RunAsync(() => PlayAsync(world, cluster, clients));
-        return (world, clients.Written);
+        return clients.Written;
     }
 
     private static async Task PlayAsync(World world, SimulatedCluster cluster, Clients clients)
@@ -51,18 +45,5 @@ internal static class LeaderlessRun
         await clients.AuditAsync();
         await cluster.SettleAsync(forgets: true);
         await clients.AuditAsync();
-    }
-
-    /// <summary>No fault may make a background task fail.</summary>
-    private sealed class FailureLog(World world) : ILogger
-    {
-        public IDisposable? BeginScope<TState>(TState state)
-            where TState : notnull => null;
-
-        public bool IsEnabled(LogLevel logLevel) => true;
-
-        public void Log<TState>(
-            LogLevel logLevel, EventId eventId, TState state, Exception? exception,
-            Func<TState, Exception?, string> formatter) => world.Fail($"{formatter(state, exception)}: {exception}");
     }
 }

@@ -6,14 +6,14 @@ namespace RaftCluster.Tests.Simulation;
 /// <summary>Carries frames between processes. Each direction between two nodes can be cut or slow by itself.</summary>
 internal sealed class Network(World world)
 {
-    private readonly Dictionary<(SimulatedNode From, SimulatedNode To), TimeSpan> _cutUntil = [];
-    private readonly Dictionary<(SimulatedNode From, SimulatedNode To), (TimeSpan Until, double MaxMs)> _slow = [];
+    private readonly Dictionary<(object From, object To), TimeSpan> _cutUntil = [];
+    private readonly Dictionary<(object From, object To), (TimeSpan Until, double MaxMs)> _slow = [];
     private readonly double _usualMaxMs = world.Pick<double>([1, 5, 30]);
 
-    public void Cut(SimulatedNode from, SimulatedNode to, TimeSpan time) => _cutUntil[(from, to)] = world.Now + time;
+    public void Cut(object from, object to, TimeSpan time) => _cutUntil[(from, to)] = world.Now + time;
 
     /// <summary>Delays frames, also beyond the time for which their sender waits.</summary>
-    public void Slow(SimulatedNode from, SimulatedNode to, TimeSpan time, double maxMs) =>
+    public void Slow(object from, object to, TimeSpan time, double maxMs) =>
         _slow[(from, to)] = (world.Now + time, maxMs);
 
     public void Heal()
@@ -23,19 +23,20 @@ internal sealed class Network(World world)
     }
 
     /// <summary>Whether frames pass in both directions.</summary>
-    public bool Joins(SimulatedNode one, SimulatedNode other) => !IsCut(one, other) && !IsCut(other, one);
+    public bool Joins(object one, object other) => !IsCut(one, other) && !IsCut(other, one);
 
     public ICopyLink Link(NodeProcess from, SimulatedNode to) => new CopyLink(this, from, to);
 
-    private bool IsCut(SimulatedNode from, SimulatedNode to) => _cutUntil.GetValueOrDefault((from, to)) > world.Now;
+    public bool IsCut(object from, object to) => _cutUntil.GetValueOrDefault((from, to)) > world.Now;
 
-    private TimeSpan Latency(SimulatedNode from, SimulatedNode to) =>
+    public TimeSpan Latency(object from, object to) =>
         _slow.GetValueOrDefault((from, to)) is var slow && slow.Until > world.Now
             ? world.Between(5, slow.MaxMs)
             : world.Between(0.1, _usualMaxMs);
 
     /// <returns>The whole frame of the response; null when none came in time.</returns>
-    private Task<byte[]?> CallAsync(NodeProcess from, SimulatedNode to, PeerChannel channel, byte[] body, TimeSpan limit)
+    private Task<byte[]?> CallAsync(
+        NodeProcess from, SimulatedNode to, PeerChannel channel, byte[] body, TimeSpan limit)
     {
         var response = new TaskCompletionSource<byte[]?>();
         var target = to.Process;

@@ -7,6 +7,11 @@ internal sealed class ProcessTime(World world, TimeSpan skew) : TimeProvider
 {
     private static readonly DateTimeOffset _start = new(2030, 1, 1, 0, 0, 0, TimeSpan.Zero);
 
+#if CHAOS
+    /// <summary>The time of day of the process that has had the last event, in microseconds since 1970.</summary>
+    public static long Current { get; private set; }
+
+#endif
     public bool HasEnded { get; set; }
 
     public TimeSpan PausedUntil { get; set; }
@@ -25,6 +30,9 @@ internal sealed class ProcessTime(World world, TimeSpan skew) : TimeProvider
     {
         if (IsRunning)
         {
+#if CHAOS
+            Current = (GetUtcNow() - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
+#endif
             happen();
         }
         else if (!HasEnded)

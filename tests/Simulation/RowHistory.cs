@@ -31,7 +31,8 @@ internal sealed class RowWrite(string? value, TimeSpan start)
 internal sealed class RowHistory(string key, Promise promise, bool keepsVersions, TimeSpan skew)
 {
     // A row begins as deleted.
-    private readonly List<RowWrite> _writes = [new(null, TimeSpan.FromDays(-2)) { AcknowledgedAt = TimeSpan.FromDays(-1) }];
+    private readonly List<RowWrite> _writes =
+        [new(null, TimeSpan.FromDays(-2)) { AcknowledgedAt = TimeSpan.FromDays(-1) }];
     private readonly List<(string? Value, TimeSpan Start, TimeSpan End)> _linearizableReads = [];
 
     /// <summary>How many of the first writes have reached all replicas, or never will.</summary>
@@ -74,7 +75,8 @@ internal sealed class RowHistory(string key, Promise promise, bool keepsVersions
     /// <returns>What is wrong with it; null for nothing.</returns>
     public string? Judge(IReadOnlyList<string> shown, TimeSpan start, bool mustBeFresh)
     {
-        if (shown.FirstOrDefault(value => !_writes.Exists(write => write.Value == value && !write.IsRejected)) is { } alien)
+        if (shown.FirstOrDefault(value => !_writes.Exists(write => write.Value == value && !write.IsRejected))
+            is { } alien)
         {
             return $"shows {alien}, which nobody wrote, or whose write was rejected";
         }
@@ -103,7 +105,8 @@ internal sealed class RowHistory(string key, Promise promise, bool keepsVersions
     private bool IsReplaced(RowWrite write, TimeSpan before) =>
         _writes.Exists(other => other.Value != write.Value && !other.MayBeLost
             && other.Start - Margin > write.DoneAt && other.AcknowledgedAt < before)
-        || _linearizableReads.Exists(read => read.Value != write.Value && read.Start > write.DoneAt && read.End < before);
+        || _linearizableReads.Exists(read =>
+            read.Value != write.Value && read.Start > write.DoneAt && read.End < before);
 
     private string? JudgeVersions(IReadOnlyList<string> shown, TimeSpan start)
     {

@@ -24,6 +24,7 @@ internal sealed class SimulatedCluster : IDisposable
         World = world;
         Network = new Network(world);
         Log = new ModelLog(this, world);
+        Quorums = new ReadQuorums(this, world);
         CompareEvery = world.Between(2000, 15_000);
         MaxSkew = world.Chance(0.5) ? TimeSpan.Zero : world.Between(10, 5000);
     }
@@ -33,6 +34,8 @@ internal sealed class SimulatedCluster : IDisposable
     public Network Network { get; }
 
     public ModelLog Log { get; }
+
+    public ReadQuorums Quorums { get; }
 
     public TimeSpan CompareEvery { get; }
 

@@ -41,7 +41,7 @@ internal sealed class SimulatedNode(string name, string data, TimeSpan skew)
 
     public TimeSpan DiskLowUntil { get; set; }
 
-    /// <summary>It began with an empty folder, and gives no vote before this time; null when it has caught up.</summary>
+    /// <summary>It began with an empty folder, and has no vote before this time; null when it has caught up.</summary>
     public TimeSpan? RecoversAt { get; set; }
 
     /// <summary>A copy of its folder from an earlier time; null for none.</summary>

@@ -1,5 +1,8 @@
 using System.Diagnostics;
 using System.Globalization;
+using Microsoft.Extensions.Logging;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Tests.Simulation.Sites;
 
 namespace RaftCluster.Tests.Simulation;
 
@@ -11,12 +14,15 @@ internal static class SimulationProcess
 {
     public const string SeedVariable = "RAFT_SIMULATION_SEED";
     public const string RunsVariable = "RAFT_SIMULATION_RUNS";
+    public const string Leaderless = "leaderless";
+    public const string Sites = "sites";
 
-    private const int MaxFailures = 5;
+    private const string KindVariable = "RAFT_SIMULATION_KIND";
 
     /// <summary>Starts the process, and waits for its end.</summary>
-    /// <returns>Its exit code, and its output: a line for each seed, and a report for each failure.</returns>
-    public static async Task<(int Code, string Output)> RunAsync(int first, int runs, CancellationToken cancellation)
+    /// <returns>Its exit code, and its output: a line for each seed, up to the report of a failure.</returns>
+    public static async Task<(int Code, string Output)> RunAsync(
+        string kind, int first, int runs, CancellationToken cancellation)
     {
         var assembly = typeof(SimulationProcess).Assembly;
         var start = new ProcessStartInfo(Path.Combine(AppContext.BaseDirectory, assembly.GetName().Name!))
@@ -28,6 +34,12 @@ internal static class SimulationProcess
                 ["DOTNET_STARTUP_HOOKS"] = assembly.Location,
                 ["DOTNET_ThreadPool_ForceMinWorkerThreads"] = "1",
                 ["DOTNET_ThreadPool_ForceMaxWorkerThreads"] = "1",
+
+                // Otherwise the compiler and a spinning pool take most of a short run's time.
+                ["DOTNET_TieredPGO"] = "0",
+                ["DOTNET_TC_CallCountThreshold"] = "1000",
+                ["DOTNET_ThreadPool_UnfairSemaphoreSpinLimit"] = "0",
+                [KindVariable] = kind,
                 [SeedVariable] = $"{first}",
                 [RunsVariable] = $"{runs}",
             },
@@ -49,27 +61,52 @@ internal static class SimulationProcess
     {
         ThreadPool.GetMaxThreads(out var threads, out _);
         Assert.Equal(1, threads);
-        var (failures, simulated) = (0, TimeSpan.Zero);
+#if CHAOS
+        RaftCluster.StateMachine.Mutant.Begin(
+            Environment.GetEnvironmentVariable("RAFTCLUSTER_MUTANT"), static () => ProcessTime.Current);
+#endif
+        var isOfSites = Environment.GetEnvironmentVariable(KindVariable) == Sites;
+        var test = isOfSites
+            ? nameof(ClusterSimulationTests.Sites_and_subscriptions_keep_their_promises)
+            : nameof(ClusterSimulationTests.Tables_without_a_leader_keep_their_promises);
+        var (hasFailed, simulated) = (false, TimeSpan.Zero);
         var seeds = Enumerable.Range(Setting(SeedVariable)!.Value, Setting(RunsVariable)!.Value);
-        foreach (var seed in seeds.TakeWhile(_ => failures < MaxFailures))
+        foreach (var seed in seeds.TakeWhile(_ => !hasFailed))
         {
-            var (world, written) = await LeaderlessRun.RunAsync(seed);
+            var world = new World(seed);
+            RandomNumbers.Seeded = world.Random;
+            new TaskFailures(new FailureLog(world), (_, why) => world.Fail(why), new ProcessTime(world, TimeSpan.Zero))
+                .UseForProcess();
+            var written = await (isOfSites ? SitesRun.RunAsync(world) : LeaderlessRun.RunAsync(world));
             simulated += world.Now;
             Console.WriteLine($"seed {seed}: trace {world.Trace:x16}, {written} writes in {World.Show(world.Now)} s");
             if (world.Violation is { } violation)
             {
-                failures++;
+                hasFailed = true;
                 world.Notes.ForEach(Console.WriteLine);
                 Console.WriteLine($"seed {seed} fails {violation}");
                 Console.WriteLine(
                     $"To repeat it: {SeedVariable}={seed} {RunsVariable}=1 tests/bin/Release/net10.0/RaftCluster.Tests "
-                    + $"-method '*.{nameof(LeaderlessSimulationTests.Tables_without_a_leader_keep_their_promises)}'");
+                    + $"-method '*.{test}'");
             }
         }
 
         Console.WriteLine(
             $"{simulated.TotalHours:0.00} simulated hours in {Environment.CpuUsage.TotalTime.TotalSeconds:0.0} s of "
             + "processor time");
-        return failures == 0 ? 0 : 1;
+        return hasFailed ? 1 : 0;
+    }
+
+    /// <summary>No fault may make a background task fail.</summary>
+    private sealed class FailureLog(World world) : ILogger
+    {
+        public IDisposable? BeginScope<TState>(TState state)
+            where TState : notnull => null;
+
+        public bool IsEnabled(LogLevel logLevel) => true;
+
+        public void Log<TState>(
+            LogLevel logLevel, EventId eventId, TState state, Exception? exception,
+            Func<TState, Exception?, string> formatter) => world.Fail($"{formatter(state, exception)}: {exception}");
     }
 }

@@ -53,13 +53,16 @@ internal sealed class World(int seed)
 
     /// <summary>Waits for a condition, and fails the run if that takes five minutes.</summary>
     /// <param name="obstacle">Says what is lacking; null when nothing is.</param>
-    public async Task UntilAsync(Func<string?> obstacle)
+    public Task UntilAsync(Func<string?> obstacle) => UntilAsync(() => Task.FromResult(obstacle()));
+
+    /// <summary>The same for a condition that takes requests.</summary>
+    public async Task UntilAsync(Func<Task<string?>> obstacle)
     {
-        var deadline = Now + TimeSpan.FromMinutes(5);
-        while (obstacle() is { } lacking)
+        var start = Now;
+        while (await obstacle() is { } lacking)
         {
-            Require(Now < deadline, $"after five minutes without faults, {lacking}");
-            await DelayAsync(TimeSpan.FromMilliseconds(250));
+            Require(Now - start < TimeSpan.FromMinutes(5), $"after five minutes without faults, {lacking}");
+            await DelayAsync(TimeSpan.FromSeconds(Now - start < TimeSpan.FromMinutes(1) ? 0.25 : 10));
         }
     }
 

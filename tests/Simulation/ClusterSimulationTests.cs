@@ -1,0 +1,44 @@
+namespace RaftCluster.Tests.Simulation;
+
+/// <summary>
+/// Whole clusters under faults, in virtual time. RAFT_SIMULATION_SEED states the first seed, and RAFT_SIMULATION_RUNS
+/// how many follow.
+/// </summary>
+public sealed class ClusterSimulationTests(ITestOutputHelper output)
+{
+    private const int UsualRuns = 2;
+
+    private static int FirstSeed => SimulationProcess.Setting(SimulationProcess.SeedVariable) ?? 1;
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public Task Tables_without_a_leader_keep_their_promises() => RunTwiceAsync(SimulationProcess.Leaderless);
+
+    [Fact]
+    public Task Sites_and_subscriptions_keep_their_promises() => RunTwiceAsync(SimulationProcess.Sites);
+
+    private static string TraceOf(string report, int seed) => Assert.Single(
+        report.Split('\n'), line => line.StartsWith($"seed {seed}: trace", StringComparison.Ordinal)).Split(':')[1];
+
+    /// <summary>Runs the seeds, and then the last one alone, which must give the same trace.</summary>
+    private async Task RunTwiceAsync(string kind)
+    {
+        var runs = SimulationProcess.Setting(SimulationProcess.RunsVariable) ?? UsualRuns;
+        var last = FirstSeed + runs - 1;
+
+        var all = await RunAsync(kind, FirstSeed, runs);
+        var alone = await RunAsync(kind, last, runs: 1);
+
+        Assert.Equal(TraceOf(all, last), TraceOf(alone, last));
+    }
+
+    private async Task<string> RunAsync(string kind, int first, int runs)
+    {
+        var (code, report) = await SimulationProcess.RunAsync(kind, first, runs, Cancellation);
+
+        Assert.True(code == 0, report);
+        output.WriteLine(report);
+        return report;
+    }
+}

@@ -1,0 +1,36 @@
+using RaftCluster.Node.Consistency;
+using RaftCluster.Tests.StateMachine;
+
+namespace RaftCluster.Tests.Simulation.Sites;
+
+/// <summary>One cluster among the sites.</summary>
+internal sealed class SimulatedSite
+{
+    public SimulatedSite(string name, LinkedSites sites, TemporaryFolder folder)
+    {
+        var world = sites.World;
+        Name = name;
+        Skew = sites.MaxSkew * world.Random.NextDouble();
+        History = new History((ulong)world.Random.NextInt64(), 1);
+        Log = new SiteLog(this, sites.Network, world);
+        Nodes = [.. Enumerable.Range(1, world.Pick<int>([1, 1, 3])).Select(
+            number => new SiteNode(this, $"{name}{number}", folder.Sub($"{name}{number}")))];
+    }
+
+    public string Name { get; }
+
+    /// <summary>How far its clocks are ahead.</summary>
+    public TimeSpan Skew { get; }
+
+    /// <summary>A restore changes it, and a set-back does not.</summary>
+    public History History { get; set; }
+
+    public SiteLog Log { get; }
+
+    public List<SiteNode> Nodes { get; }
+
+    /// <summary>Whether it was ever set back or restored.</summary>
+    public bool WentBack { get; set; }
+
+    public override string ToString() => Name;
+}

@@ -1,0 +1,143 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consistency;
+using RaftCluster.Node.Retention;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Tests.Simulation.Sites;
+
+/// <summary>Injects faults into sites. A run uses only some kinds, so that those meet more often.</summary>
+internal sealed class SiteFaults(LinkedSites sites, SharedHistory history, SiteClients clients, SiteAudit audit)
+{
+    private readonly World _world = sites.World;
+
+    /// <summary>The length of each site's log when it had all tables. It is never set back further.</summary>
+    private readonly Dictionary<SimulatedSite, int> _shared =
+        sites.All.ToDictionary(site => site, site => site.Log.MaxApplied);
+
+    private Task _naming = Task.CompletedTask;
+
+    /// <summary>Injects faults for some time. The time for which the sites settle in between does not count.</summary>
+    public async Task RunAsync(TimeSpan time)
+    {
+        Action<SiteNode, TimeSpan>[] all =
+            [CutSite, CutSite, CutLink, CutNode, Delay, Kill, KillSite, Pause, Lag, Elect, Compact, Compact, MoveHome];
+        var brief = Array.FindAll(all, _ => _world.Chance(0.6));
+        var goesBack = _world.Chance(0.4);
+        while (time > TimeSpan.Zero)
+        {
+            var pause = _world.Between(200, 4000);
+            time -= pause;
+            sites.IsQuiet = false;
+            await _world.DelayAsync(pause);
+            var node = _world.Pick(_world.Pick(sites.All).Nodes);
+            if (_world.Chance(pause.TotalSeconds / 20))
+            {
+                // The promises hold while one site has lost writes at a time.
+                await (goesBack && !clients.IsHomeInDoubt ? GoBackAsync(node.Site) : SettleAsync());
+            }
+            else if (brief.Length > 0)
+            {
+                var (fault, lasts) = (_world.Pick(brief), _world.Between(200, 25_000));
+                _world.Note($"{fault.Method.Name} at {node} until {World.Show(_world.Now + lasts)}");
+                fault(node, lasts);
+            }
+        }
+    }
+
+    /// <summary>Ends all faults, and audits the sites.</summary>
+    public async Task SettleAsync()
+    {
+        await sites.HealAsync();
+        await _naming;
+        await audit.RunAsync();
+        clients.IsHomeInDoubt = false;
+        clients.ChangeHomeRow();
+    }
+
+    private void CutSite(SiteNode node, TimeSpan time) =>
+        Cut(node.Site.Nodes, sites.Nodes.Except(node.Site.Nodes), time, bothWays: true);
+
+    private void CutLink(SiteNode node, TimeSpan time) => Cut(
+        node.Site.Nodes, _world.Pick(sites.All.FindAll(site => site != node.Site)).Nodes, time, _world.Chance(0.5));
+
+    private void CutNode(SiteNode node, TimeSpan time) =>
+        Cut([node], node.Site.Nodes.Where(other => other != node), time, bothWays: true);
+
+    private void Cut(List<SiteNode> side, IEnumerable<SiteNode> others, TimeSpan time, bool bothWays)
+    {
+        foreach (var other in others)
+        {
+            side.ForEach(node => sites.Network.Cut(node, other, time));
+            if (bothWays)
+            {
+                side.ForEach(node => sites.Network.Cut(other, node, time));
+            }
+        }
+    }
+
+    private void Delay(SiteNode node, TimeSpan time)
+    {
+        var maxMs = _world.Pick<double>([200, 3000, 10_000]);
+        sites.Nodes.ForEach(other => sites.Network.Slow(node, other, time, maxMs));
+    }
+
+    private void Kill(SiteNode node, TimeSpan time)
+    {
+        node.DownUntil = _world.Now + time;
+        node.Process?.Kill();
+    }
+
+    private void KillSite(SiteNode node, TimeSpan time) =>
+        node.Site.Nodes.ForEach(one => Kill(one, time * _world.Random.NextDouble()));
+
+    private void Pause(SiteNode node, TimeSpan time) => node.Process?.Time.PausedUntil = _world.Now + time;
+
+    private void Lag(SiteNode node, TimeSpan time) => node.LagsUntil = _world.Now + (time / 4);
+
+    private void Elect(SiteNode node, TimeSpan time) => node.Site.Log.Elect();
+
+    /// <summary>Drops all history that the leader's rules let go.</summary>
+    private void Compact(SiteNode node, TimeSpan time)
+    {
+        if (node.Site.Nodes.Find(one => one.IsRunning && one.Process!.Consensus.LedTerm != 0) is { } leader)
+        {
+            using var rows = leader.Store.Read();
+            var policy = new RetentionPolicy(TimeSpan.FromSeconds(1), null) { SiteBacklog = sites.Backlog };
+            var floor = Compaction.FloorOf(rows, policy, leader.Process!.Time.GetUtcNow());
+            var compaction = EntryCodec.EncodeTransaction(Compaction.Of(floor));
+            _world.Start(() => leader.Process.Consensus
+                .ProposeAsync(compaction, Durability.Quorum, CancellationToken.None).AsTask());
+        }
+    }
+
+    /// <summary>Only the home itself agrees.</summary>
+    private void MoveHome(SiteNode node, TimeSpan time)
+    {
+        var definition = SitesRun.HomeDefinition(sites, _world.Pick(sites.All));
+        _world.Start(() => sites.SendAsync(node.Site, "PUT", $"/v1/tables/{SharedHistory.Homes}", definition));
+    }
+
+    /// <summary>Sets the folders of a site back, or restores it from a backup of that moment.</summary>
+    private async Task GoBackAsync(SimulatedSite site)
+    {
+        var (length, isRestore) = (_world.Random.Next(_shared[site], site.Log.MaxApplied + 1), _world.Chance(0.5));
+        _world.Note($"{site} is {(isRestore ? "restored" : "set back")} from entry {site.Log.MaxApplied} to {length}");
+        site.Nodes.ForEach(node => Kill(node, _world.Between(200, 3000)));
+        await _world.DelayAsync(1, 2);
+        site.WentBack = clients.IsHomeInDoubt = true;
+        history.NoteSetBack(site, length, audit.EqualAt);
+        site.Nodes.ForEach(node => node.Empty());
+        site.Log.SetBack(length);
+        if (isRestore)
+        {
+            site.History = new History((ulong)_world.Random.NextInt64(), site.History.Epoch + 1);
+            _naming = NameAsync(site);
+        }
+    }
+
+    private async Task NameAsync(SimulatedSite site)
+    {
+        await _world.DelayAsync(1000, 15_000);
+        await sites.InsistAsync(site, "PUT", $"/v1/sites/{site}", """{"own":true}""");
+    }
+}

@@ -1,0 +1,83 @@
+namespace RaftCluster.Tests.Simulation.Sites;
+
+/// <summary>One run of sites that share tables. The seed draws the clusters and all that happens.</summary>
+internal static class SitesRun
+{
+    private const int ClientCount = 4;
+    private const int WorkerCount = 2;
+
+    private static readonly TimeSpan _faultTime = TimeSpan.FromSeconds(60);
+
+    /// <returns>How many writes were acknowledged.</returns>
+    public static async Task<int> RunAsync(World world)
+    {
+        using var sites = new LinkedSites(world);
+        var history = new SharedHistory(world);
+        var clients = new SiteClients(sites, history, world);
+        sites.All.ForEach(site => site.Log.Applied = history.NoteApplied);
+        await world.RunAsync(() => PlayAsync(sites, history, clients));
+        return clients.Written;
+    }
+
+    public static string HomeDefinition(LinkedSites sites, SimulatedSite home) => Definition(sites, $$"""
+        "conflicts":"home","home":{"":"{{home}}"},"columns":[{"name":"n","type":"number","default":0}]
+        """);
+
+    private static string Definition(LinkedSites sites, string members) =>
+        $$"""{"sites":[{{string.Join(',', sites.All.Select(site => $"\"{site}\""))}}],{{members}}}""";
+
+    private static async Task PlayAsync(LinkedSites sites, SharedHistory history, SiteClients clients)
+    {
+        var world = sites.World;
+        var audit = new SiteAudit(sites, history, world);
+        sites.Beat();
+        await ShareAsync(sites);
+        await audit.RunAsync();
+        var workers = sites.All.ConvertAll(site => new SiteWorkers(sites, site, history, world));
+        await Task.WhenAll(workers.Select(one => one.SubscribeAsync()));
+        var maxPauseMs = world.Pick<double>([1000, 4000]);
+        for (var client = 0; client < ClientCount; client++)
+        {
+            world.Start(() => sites.RepeatAsync(maxPauseMs, clients.SendOneAsync));
+        }
+
+        for (var worker = 0; worker < WorkerCount; worker++)
+        {
+            workers.ForEach(one => world.Start(() => sites.RepeatAsync(2000, one.WorkAsync)));
+        }
+
+        var faults = new SiteFaults(sites, history, clients, audit);
+        await faults.RunAsync(_faultTime);
+        await faults.SettleAsync();
+        await Task.WhenAll(workers.Select(one => one.FinishAsync()));
+        await world.UntilAsync(audit.FindTombstone);
+        await audit.RunAsync();
+    }
+
+    private static async Task ShareAsync(LinkedSites sites)
+    {
+        foreach (var site in sites.All)
+        {
+            await sites.InsistAsync(site, "PUT", $"/v1/sites/{site}", """{"own":true}""");
+            foreach (var other in sites.All.Where(other => other != site))
+            {
+                var urls = string.Join(',', other.Nodes.Select(node => $"\"http://{node.Member.Url.Host}\""));
+                await sites.InsistAsync(site, "PUT", $"/v1/sites/{other}", $$"""{"urls":[{{urls}}]}""");
+            }
+        }
+
+        const string Sum = """[{"name":"n","type":"number","merge":"sum","default":0}]""";
+        (string Table, string Json)[] tables =
+        [
+            (SharedHistory.Newest, Definition(sites, "\"conflicts\":\"newest\"")),
+            (SharedHistory.Record, Definition(sites, "\"conflicts\":\"record\"")),
+            (SharedHistory.Sums, Definition(sites, $"\"conflicts\":\"merge\",\"columns\":{Sum}")),
+            (SharedHistory.Homes, HomeDefinition(sites, sites.World.Pick(sites.All))),
+            (SharedHistory.Marks, Definition(sites, "\"conflicts\":\"newest\"")),
+        ];
+        foreach (var (table, json) in tables)
+        {
+            await sites.InsistAsync(sites.All[0], "PUT", $"/v1/tables/{table}", json);
+        }
+    }
+}
