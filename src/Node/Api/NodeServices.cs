@@ -98,6 +98,9 @@ internal class NodeServices
     /// <summary>The same for tables without a leader, whose writes must not wait behind those that need one.</summary>
     public WriteTurns LeaderlessTurns { get; } = new() { MayWaitForReplicas = true };
 
+    /// <summary>The metrics are collected for one request at a time, and the tokens take turns.</summary>
+    public FairQueue<string> ScrapeTurns { get; } = new(capacity: 1);
+
     public LeaseScopes LeaseScopes { get; } = new();
 
     public Passwords Passwords { get; } = new();

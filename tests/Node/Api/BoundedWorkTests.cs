@@ -130,6 +130,20 @@ public sealed class BoundedWorkTests
     }
 
     [Fact]
+    public async Task Scrape_of_the_metrics_waits_for_a_turn()
+    {
+        await using var node = await StartAsync();
+        var turns = node.Node.Services.ScrapeTurns;
+        Assert.True(await turns.EnterAsync("other", cost: 1, TestContext.Current.CancellationToken));
+
+        var scrape = node.SendAsync("GET /metrics");
+
+        await Eventually.HoldsAsync("it waits", () => turns.Waiting == 1);
+        turns.Leave(cost: 1);
+        Assert.Equal(200, (await scrape).Status);
+    }
+
+    [Fact]
     public async Task Large_write_without_a_leader_waits_for_a_turn()
     {
         await using var node = await StartAsync();
