@@ -20,7 +20,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
 
     private static readonly TimeSpan _longestTimer = TimeSpan.FromDays(40);
 
-    private readonly Decompressions _decompressions = new();
+    private readonly DecodeTurns _decodeTurns = new();
     private readonly EtcdMethods _methods = new(api);
     private readonly EtcdAccess _access = new(api);
     private readonly int _longest = api.Options.EtcdMaxRequest + GrpcFrames.Overhead;
@@ -52,7 +52,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
     private async ValueTask AnswerGrpcAsync(Call call, string path)
     {
         var method = _methods.Grpc.GetValueOrDefault(path);
-        var stream = new GrpcStream(call.Http, api.Bodies, _decompressions, LongestFor(method)) { Call = call };
+        var stream = new GrpcStream(call.Http, api.Bodies, _decodeTurns, LongestFor(method)) { Call = call };
         stream.Begin();
         if (!HttpProtocol.IsHttp2(call.Request.Protocol))
         {
@@ -89,7 +89,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
             return;
         }
 
-        var stream = new JsonStream(call.Http, api.Bodies, method?.IsStream == true, LongestFor(method))
+        var stream = new JsonStream(call.Http, api.Bodies, _decodeTurns, method?.IsStream == true, LongestFor(method))
         {
             Call = call,
         };
@@ -121,7 +121,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
             return;
         }
 
-        await using var stream = await SocketStream.AcceptAsync(call, LongestFor(method) / 3 * 4);
+        await using var stream = await SocketStream.AcceptAsync(call, _decodeTurns, LongestFor(method) / 3 * 4);
         var status = EtcdStatus.Ok;
         try
         {

@@ -81,7 +81,7 @@ public sealed class WireTests
         text =>
         {
             var http = new DefaultHttpContext { Request = { Body = new MemoryStream(Encoding.UTF8.GetBytes(text)) } };
-            var stream = new JsonStream(http, _room, isStream: true);
+            var stream = new JsonStream(http, _room, new DecodeTurns(), isStream: true);
             for (var count = 0; ; count++)
             {
                 var reading = stream.ReadAsync(TxnRequest.Parser, TestContext.Current.CancellationToken);

@@ -17,8 +17,8 @@ internal interface IMessageMemory
     /// <summary>So many more bytes have left the stream.</summary>
     void CountConsumed(long bytes);
 
-    /// <summary>Runs the decompression of a message of so many bytes in the caller's turn.</summary>
-    ValueTask<T> DecompressInTurnAsync<T>(int length, Func<T> decompress, CancellationToken stop);
+    /// <summary>Decodes a message in the caller's turn among the <see cref="DecodeTurns"/>.</summary>
+    ValueTask<T> DecodeInTurnAsync<T>(long cost, Func<T> decode, CancellationToken stop);
 }
 
 /// <summary>
@@ -96,8 +96,8 @@ internal static class GrpcFrames
         }
 
         var length = read.Buffer.Length - PrefixLength;
-        if (read.IsCompleted && length >= 0 && length <= longest && ReadPrefix(read.Buffer) == (false, length)
-            && memory.TryHold((int)length))
+        if (read.IsCompleted && length >= 0 && length <= Math.Min(longest, DecodeTurns.Small)
+            && ReadPrefix(read.Buffer) == (false, length) && memory.TryHold((int)length))
         {
             return Take(input, read.Buffer, (int)length, parser, longest, memory);
         }
@@ -202,7 +202,7 @@ internal static class GrpcFrames
         PipeReader input, ReadOnlySequence<byte> buffer, int length, MessageParser<T> parser, int longest,
         IMessageMemory memory, CancellationToken stop)
         where T : class, IMessage<T> =>
-        ReadPrefix(buffer).IsCompressed
+        ReadPrefix(buffer).IsCompressed || length > DecodeTurns.Small
             ? TakeInTurnAsync(input, buffer, length, parser, longest, memory, stop)
             : new(Take(input, buffer, length, parser, longest, memory));
 
@@ -213,8 +213,9 @@ internal static class GrpcFrames
     {
         try
         {
-            return await memory.DecompressInTurnAsync(
-                length, () => Take(input, buffer, length, parser, longest, memory), stop);
+            var cost = ReadPrefix(buffer).IsCompressed ? length * DecodeTurns.OfCompressed : length;
+            return await memory.DecodeInTurnAsync(
+                cost, () => Take(input, buffer, length, parser, longest, memory), stop);
         }
         catch (OperationCanceledException)
         {

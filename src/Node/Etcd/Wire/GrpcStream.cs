@@ -14,9 +14,9 @@ namespace RaftCluster.Node.Etcd.Wire;
 /// <summary>A gRPC call over HTTP/2 (its protocol: grpc/grpc, doc/PROTOCOL-HTTP2.md).</summary>
 /// <param name="http">The request.</param>
 /// <param name="bodies">Has the budget for long messages.</param>
-/// <param name="decompressions">Has the turns for compressed messages.</param>
+/// <param name="turns">Has the turns for compressed and long messages.</param>
 /// <param name="longest">The longest message that is taken.</param>
-internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, Decompressions decompressions, int longest)
+internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeTurns turns, int longest)
     : IEtcdStream, IMessageMemory
 {
     /// <summary>The media type of requests and answers; a request may add the messages' encoding behind a plus.</summary>
@@ -105,8 +105,8 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, Decompre
     }
 
     /// <inheritdoc/>
-    public ValueTask<T> DecompressInTurnAsync<T>(int length, Func<T> decompress, CancellationToken stop) =>
-        decompressions.RunAsync(Call?.BudgetOwner ?? http.Connection.Id, length, decompress, stop);
+    public ValueTask<T> DecodeInTurnAsync<T>(long cost, Func<T> decode, CancellationToken stop) =>
+        turns.RunAsync(Call?.BudgetOwner ?? http.Connection.Id, cost, decode, stop);
 
     /// <inheritdoc/>
     public async ValueTask EndReadingAsync(CancellationToken stop)

@@ -15,10 +15,12 @@ namespace RaftCluster.Node.Etcd.Wire;
 /// </summary>
 /// <param name="http">The request.</param>
 /// <param name="room">The memory for bodies.</param>
+/// <param name="turns">Has the turns for long messages.</param>
 /// <param name="isStream">Whether the method streams.</param>
 /// <param name="longest">The longest message that is taken, before it is in base64.</param>
 internal sealed class JsonStream(
-    HttpContext http, BodyReceiver room, bool isStream, int longest = GrpcFrames.LongestMessage) : IEtcdStream
+    HttpContext http, BodyReceiver room, DecodeTurns turns, bool isStream, int longest = GrpcFrames.LongestMessage)
+    : IEtcdStream
 {
     private readonly Stall _stall = new();
     private ReadOnlyMemory<byte>? _rest;
@@ -30,13 +32,15 @@ internal sealed class JsonStream(
     public async ValueTask<(T? Message, EtcdStatus? Fault)> ReadAsync<T>(MessageParser<T> parser, CancellationToken stop = default)
         where T : class, IMessage<T>
     {
-        if (_rest is null && await ReceiveAsync(stop.CanBeCanceled ? stop : http.RequestAborted) is { } refusal)
+        stop = stop.CanBeCanceled ? stop : http.RequestAborted;
+        if (_rest is null && await ReceiveAsync(stop) is { } refusal)
         {
             return (null, refusal);
         }
 
         var rest = _rest!.Value;
-        var (message, fault) = ParseNext(ref rest, parser);
+        var (message, fault) = await turns.DecodeJsonAsync(
+            Call?.BudgetOwner ?? http.Connection.Id, rest.Length, () => ParseNext(ref rest, parser), stop);
         _rest = rest;
 
         // As in etcd, a call without a body has the empty request.

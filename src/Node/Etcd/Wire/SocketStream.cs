@@ -20,6 +20,7 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
 
     private readonly Call _call;
     private readonly WebSocket _socket;
+    private readonly DecodeTurns _turns;
     private readonly int _maximumLength;
     private readonly CancellationTokenSource _gone;
     private readonly Stall _stall = new();
@@ -29,10 +30,11 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
     private ReadOnlyMemory<byte> _rest;
     private EtcdStatus? _fault;
 
-    private SocketStream(Call call, WebSocket socket, int maximumLength)
+    private SocketStream(Call call, WebSocket socket, DecodeTurns turns, int maximumLength)
     {
         _call = call;
         _socket = socket;
+        _turns = turns;
         _maximumLength = maximumLength;
 
         // The call ends with its socket, also when the client closes that in good order.
@@ -42,7 +44,7 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
     }
 
     /// <summary>Answers the handshake. A browser sends its token as the subprotocols <c>Bearer, TOKEN</c>.</summary>
-    public static async Task<SocketStream> AcceptAsync(Call call, int maximumLength)
+    public static async Task<SocketStream> AcceptAsync(Call call, DecodeTurns turns, int maximumLength)
     {
         var offered = call.Http.WebSockets.WebSocketRequestedProtocols;
         if (offered is [BearerProtocol, var token] && call.Request.Headers.Authorization.Count == 0)
@@ -50,7 +52,7 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
             call.Request.Headers.Authorization = $"Bearer {token}";
         }
 
-        return new SocketStream(call, (await EditorSocket.AcceptAsync(call)).Socket, maximumLength);
+        return new SocketStream(call, (await EditorSocket.AcceptAsync(call)).Socket, turns, maximumLength);
     }
 
     /// <inheritdoc/>
@@ -60,7 +62,11 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
     {
         while (true)
         {
-            var (message, fault) = JsonStream.ParseNext(ref _rest, parser);
+            var (message, fault) = await _turns.DecodeJsonAsync(
+                _call.BudgetOwner ?? _call.Http.Connection.Id,
+                _rest.Length,
+                () => JsonStream.ParseNext(ref _rest, parser),
+                stop);
             if (_rest.IsEmpty || message is null)
             {
                 _rest = default;
