@@ -8,13 +8,16 @@ namespace RaftCluster.Tests.Simulation;
 internal sealed class Faults(SimulatedCluster cluster, World world, Clients clients, Operators operators)
 {
     /// <summary>Injects faults for some time. The time in which the cluster settles does not count.</summary>
-    public async Task RunAsync(TimeSpan time)
+    /// <param name="time">The time.</param>
+    /// <param name="letsMovesGoOn">Whether to prefer faults that hold no move up.</param>
+    public async Task RunAsync(TimeSpan time, bool letsMovesGoOn)
     {
         Action<SimulatedNode, TimeSpan>[] all =
             [Isolate, Split, CutOneWay, Delay, Kill, KillAll, Stop, Pause, Stall, Lag, FillDisk, Elect, Elect];
-        var brief = Array.FindAll(all, _ => world.Chance(0.5));
+        var brief = Array.FindAll(all, _ => world.Chance(letsMovesGoOn ? 0.15 : 0.5));
+        brief = letsMovesGoOn ? [.. brief, Lag, Lag, CutPair, CutPair, Stall] : brief;
         Func<SimulatedNode, Task>[] ofDisks = [LoseDiskAsync, LoseDiskAsync, SetBackAsync, SetBackAsync, RecoverAsync];
-        var lasting = Array.FindAll(ofDisks, _ => world.Chance(0.5));
+        var lasting = Array.FindAll(ofDisks, _ => cluster.MinCopies > 1 && world.Chance(0.5));
         var maxPauseMs = world.Pick<double>([2000, 8000]);
         while (time > TimeSpan.Zero)
         {
@@ -55,6 +58,16 @@ internal sealed class Faults(SimulatedCluster cluster, World world, Clients clie
         foreach (var other in cluster.Members.Where(other => other != node && world.Chance(0.6)))
         {
             Cut(isOutgoing ? node : other, isOutgoing ? other : node, time, bothWays: false);
+        }
+    }
+
+    /// <summary>Two nodes miss each other's writes, and both hear the leader.</summary>
+    private void CutPair(SimulatedNode node, TimeSpan time)
+    {
+        var other = world.Pick(cluster.Members);
+        if (other != node && other.Process != cluster.Log.Leader && node.Process != cluster.Log.Leader)
+        {
+            Cut(node, other, time, bothWays: true);
         }
     }
 

@@ -9,16 +9,12 @@ internal sealed class Operators(SimulatedCluster cluster, World world)
     private static readonly TimeSpan _patience = TimeSpan.FromSeconds(15);
 
     /// <summary>Makes one change after the other, for ever.</summary>
-    public async Task RunAsync()
-    {
-        Func<Task>[] changes = [JoinAsync, ChangeVoteAsync, ChangeVoteAsync, RemoveAsync, WeighAsync, SetCopiesAsync];
-        var maxPauseMs = world.Pick<double>([3000, 20_000]);
-        while (true)
-        {
-            await world.DelayAsync(500, maxPauseMs);
-            await cluster.RequestAsync(world.Pick(changes));
-        }
-    }
+    public Task RunAsync() => RunAsync(
+        [JoinAsync, ChangeVoteAsync, ChangeVoteAsync, RemoveAsync, WeighAsync, SetCopiesAsync],
+        maxPauseMs: world.Pick<double>([3000, 20_000]));
+
+    /// <summary>The same with changes that move partitions at once, so that many faults meet a move.</summary>
+    public Task MoveOftenAsync() => RunAsync([WeighAsync, WeighAsync, WeighAsync, SetCopiesAsync], maxPauseMs: 2000);
 
     /// <summary>Asks once to add a node with an empty log, and has it start if that is done.</summary>
     public async Task<bool> AddAsync(SimulatedNode node)
@@ -32,6 +28,15 @@ internal sealed class Operators(SimulatedCluster cluster, World world)
         node.Learn(cluster.Log.Committed);
         node.DownUntil = TimeSpan.Zero;
         return true;
+    }
+
+    private async Task RunAsync(Func<Task>[] changes, double maxPauseMs)
+    {
+        while (true)
+        {
+            await world.DelayAsync(500, maxPauseMs);
+            await cluster.RequestAsync(world.Pick(changes));
+        }
     }
 
     private async Task JoinAsync()
@@ -76,7 +81,8 @@ internal sealed class Operators(SimulatedCluster cluster, World world)
     {
         if (world.Pick(cluster.Tables) is { Copies: > 0 } table && cluster.Log.ReadyLeader is { } leader)
         {
-            table.Copies = Math.Max(2, Math.Min(world.Random.Next(2, 5), leader.Node.Placement.Able));
+            var wanted = world.Random.Next(cluster.MinCopies, 5);
+            table.Copies = Math.Max(cluster.MinCopies, Math.Min(wanted, leader.Node.Placement.Able));
             world.Note($"an operator changes {table}");
             cluster.Log.Commit(leader.Host, EntryCodec.EncodeTransaction(Transaction.Of(table.Definition())));
         }

@@ -49,6 +49,9 @@ internal sealed class SimulatedCluster : IDisposable
     /// <summary>Whether clients and operators hold their requests back.</summary>
     public bool IsQuiet { get; set; } = true;
 
+    /// <summary>The least <c>n</c> that operators choose. With 1, no disk is ever lost.</summary>
+    public int MinCopies { get; set; } = 2;
+
     /// <summary>Whether a disk was lost, and the others are not known to have made up for it.</summary>
     public bool LacksDisk { get; set; }
 

@@ -16,6 +16,8 @@ internal sealed class World(int seed)
     private readonly XxHash3 _trace = new();
     private long _order;
 
+    public int Seed { get; } = seed;
+
     public Random Random { get; } = new(seed);
 
     public TimeSpan Now { get; private set; }

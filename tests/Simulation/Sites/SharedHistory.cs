@@ -22,7 +22,7 @@ internal sealed partial class SharedHistory(World world)
     /// <summary>The rule <c>home</c>.</summary>
     public const string Homes = "homes";
 
-    /// <summary>Every transaction writes its mark to two rows here, so it is later than all that its site has.</summary>
+    /// <summary>Each transaction writes its mark to two rows here, so it follows all that its site has.</summary>
     public const string Marks = "marks";
 
     private readonly Dictionary<string, SharedWrite> _byMark = [];

@@ -23,7 +23,7 @@ internal sealed class SharedWrite(string mark, SimulatedSite site, string table,
     /// <summary>When its site has put it into the log; null while that is not known to be committed.</summary>
     public TimeSpan? CommittedAt { get; set; }
 
-    /// <summary>It wins or loses by this time: its site's clock, or the time of a later write that its site had.</summary>
+    /// <summary>The time of its stamp: its site's clock, or that of a later write which its site had.</summary>
     public TimeSpan? Time { get; set; }
 
     /// <summary>Whether the response said that nothing was done.</summary>
