@@ -1,7 +1,6 @@
 using System.Numerics;
 using System.Text;
 using RaftCluster.Node.Leaderless;
-using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine.Copies;
 
 namespace RaftCluster.Tests.Simulation;

@@ -19,7 +19,7 @@ internal sealed class WriteTurns
 
     private static readonly TimeSpan _maximumWaitForVoters = TimeSpan.FromMilliseconds(500);
 
-    private readonly FairQueue<(string? Token, bool IsLarge)> _queue = new(Capacity);
+    private readonly FairQueue<(string? Token, bool IsLarge, bool WaitsForAll)> _queue = new(Capacity);
 
     /// <summary>Whether any write may wait for a replica that is down, as those without a leader do.</summary>
     public bool MayWaitForReplicas { get; init; }
@@ -58,11 +58,17 @@ internal sealed class WriteTurns
     /// <param name="propose">Proposes them, and must take no further turn.</param>
     /// <param name="timedOut">Makes the result when the turn does not come in time.</param>
     /// <param name="deadline">How long the request may take.</param>
+    /// <param name="waitsForAll">
+    /// Whether it may need more than a majority. Such writes have a lane of their own, since they are slow while a
+    /// replica is down.
+    /// </param>
     public async ValueTask<T> RunAsync<T>(
-        RequestContext request, long bytes, Func<Task<T>> propose, Func<T> timedOut, Deadline deadline)
+        RequestContext request, long bytes, Func<Task<T>> propose, Func<T> timedOut, Deadline deadline,
+        bool waitsForAll = false)
     {
         var cost = CostOf(request, bytes);
-        if (!await EnterAsync(request, cost, deadline))
+        waitsForAll |= request.Options.Durability == Durability.All;
+        if (!await EnterAsync(request, cost, waitsForAll, deadline))
         {
             return timedOut();
         }
@@ -73,7 +79,7 @@ internal sealed class WriteTurns
             proposing = propose();
 
             // A write that waits for a voter which is down is committed long since, and must not hold up others.
-            Task inTurn = MayWaitForReplicas || request.Options.Durability == Durability.All
+            Task inTurn = MayWaitForReplicas || waitsForAll
                 ? proposing.WaitAsync(_maximumWaitForVoters, request.Node.Time, CancellationToken.None)
                 : proposing;
             await inTurn.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -89,10 +95,10 @@ internal sealed class WriteTurns
     private static long CostOf(RequestContext request, long bytes) => bytes + request.Work;
 
     /// <summary>Keeps a part of the time for the commit: a write that is rejected tells more than one that times out.</summary>
-    private async ValueTask<bool> EnterAsync(RequestContext request, long cost, Deadline deadline)
+    private async ValueTask<bool> EnterAsync(RequestContext request, long cost, bool waitsForAll, Deadline deadline)
     {
         using var wait = Deadline.Start(deadline.Left * 0.75, request.Node.Time);
-        return await _queue.EnterAsync((request.Caller?.Name, cost > Large), cost, wait.Token);
+        return await _queue.EnterAsync((request.Caller?.Name, cost > Large, waitsForAll), cost, wait.Token);
     }
 
     private ValueTask<Proposal> ProposeInTurnAsync(

@@ -28,7 +28,8 @@ internal sealed class AbandonedLeases(IProposer consensus, TimeProvider time)
             _next.AddRange(leases);
             if (isFirst)
             {
-                _last = ProposeAfterAsync(_last);
+                var earlier = _last;
+                _last = BackgroundTasks.RunJobAsync("end of abandoned leases", () => ProposeAfterAsync(earlier));
             }
 
             return _last;

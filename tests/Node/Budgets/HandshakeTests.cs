@@ -26,15 +26,17 @@ public sealed class HandshakeTests : IDisposable
         await using var node = await TestNode.LeaderAsync(options => options with { Security = security });
         var pool = node.Services.Budgets.Handshakes;
         using var others = pool.Open();
-        others.Resize(pool.Available - pool.KeptForSmall - (2 * Handshakes.Cost) - (Handshakes.Cost / 2));
+
+        // None of them fits. One that did would pass its memory on when it is closed, and no wait might have to end.
+        others.Resize(pool.Available - pool.KeptForSmall - (Handshakes.Cost / 2));
 
         for (var count = 0; count < 8; count++)
         {
             await (await ConnectAsync(node)).WriteAsync(_unfinishedHello, Cancellation);
         }
 
-        await Eventually.HoldsAsync("those that wait are closed", () => pool.Rejected > 0 && !pool.HasWaiters);
-        Assert.InRange(pool.Used - others.Amount, 0, 2 * Handshakes.Cost);
+        await Eventually.HoldsAsync("those that wait are closed", () => pool.Rejected >= 8 && !pool.HasWaiters);
+        Assert.Equal(others.Amount, pool.Used);
 
         others.Dispose();
         await using var honest = new SslStream(await ConnectAsync(node));

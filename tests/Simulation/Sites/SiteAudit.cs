@@ -117,7 +117,7 @@ internal sealed class SiteAudit(LinkedSites sites, SharedHistory history, World 
 
     private SharedWrite WriteOf(JsonNode value) => history[(string)value["v"]!];
 
-    private string? Judge(List<SharedWrite> writes, List<(SharedWrite Write, bool IsLost)> puts)
+    private static string? Judge(List<SharedWrite> writes, List<(SharedWrite Write, bool IsLost)> puts)
     {
         var last = writes.FindAll(write => write.IsCertain && write.ReplacedBy.Count == 0);
         if (last.Find(write => !write.IsDelete && !puts.Exists(put => put.Write == write)) is { } missing)

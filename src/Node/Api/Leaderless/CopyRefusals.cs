@@ -59,8 +59,7 @@ internal static class CopyRefusals
         { Retryable = true },
         RowOutcome.Busy => new Problem(
             ProblemCode.Overloaded,
-            "this node works on as many long rows as it has memory for; nothing was done. Ask again, with fewer "
-            + "requests at once")
+            "this node works on as many long rows as it can; nothing was done. Ask again, with fewer requests at once")
         { Retryable = true },
         RowOutcome.TableDropped => new Problem(
             ProblemCode.TooFewCopies, "the table was dropped, and its copies are gone; nothing was done. Ask again if a new table has its name")

@@ -145,7 +145,8 @@ internal static class CopyRowRequests
             wanted.Length,
             () => node.Leaderless!.Rows.WriteAsync(table, key, wanted, options, deadline.Token).AsTask(),
             static () => new RowOutcome.Busy(),
-            deadline);
+            deadline,
+            waitsForAll: options.In(table).W is not null);
     }
 
     /// <summary>A client that sends a key counts on it, unless it marks its repeats.</summary>

@@ -1,6 +1,5 @@
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Budgets;
-using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Http.Leases;
 using RaftCluster.StateMachine;
 
