@@ -7,7 +7,6 @@ using RaftCluster.Client;
 namespace RaftCluster.Tests.Cli;
 
 /// <summary>Starts real nodes, as built beside raftctl.</summary>
-[Trait("Kind", "Processes")]
 public sealed class UpTests : IDisposable
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("raft-up-").FullName;

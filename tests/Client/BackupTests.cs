@@ -30,7 +30,7 @@ public sealed class BackupTests
         Assert.Equal(result.Info, BackupInfo.Read(new MemoryStream(bytes)) with { Files = result.Info.Files });
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Backup_is_the_same_however_unevenly_it_comes()
     {
         var bytes = await BytesAsync();

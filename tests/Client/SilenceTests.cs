@@ -12,7 +12,7 @@ namespace RaftCluster.Tests.Client;
 /// </summary>
 public sealed class SilenceTests : NodeTests
 {
-    [Theory]
+    [Theory, Long]
     [InlineData("read")]
     [InlineData("write")]
     [InlineData("long write")]

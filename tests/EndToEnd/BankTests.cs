@@ -5,6 +5,7 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>A bank over two tables: whatever is killed, no money is made or lost, not in any read and not in any revision.</summary>
+[Long]
 public sealed class BankTests : ClusterTests
 {
     private const int Clients = 6;

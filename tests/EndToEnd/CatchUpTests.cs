@@ -5,6 +5,7 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>A node that was away gets all it missed.</summary>
+[Long]
 public sealed class CatchUpTests : ClusterTests
 {
     private const int Rows = 200_000;

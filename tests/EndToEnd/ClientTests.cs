@@ -5,6 +5,7 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>The .NET client against real nodes: exactly once across a killed leader, leases, locks, elections.</summary>
+[Long]
 public sealed class ClientTests(SharedCluster shared) : SharedClusterTests(shared)
 {
     /// <summary>Few seconds between two heartbeats; who gives none loses it soon.</summary>

@@ -4,6 +4,7 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>A node that has missed something and hears of nobody says so rather than answering with old data.</summary>
+[Long]
 public sealed class CutOffTests : ClusterTests
 {
     /// <summary>Far more than a busy machine needs on top of the wait asked for; reached only by a hang.</summary>

@@ -6,6 +6,7 @@ using ExitCode = RaftCluster.Node.ExitCode;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>A follower ends at one call to its disk. The others go on, and it comes back with everything.</summary>
+[Long]
 public sealed class DiskCallTests(SharedCluster shared) : SharedClusterTests(shared)
 {
     // The log's files are 4 MiB then. All tests together write too little for a snapshot, whose calls would come between the log's.

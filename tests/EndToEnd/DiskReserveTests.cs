@@ -10,6 +10,7 @@ namespace RaftCluster.Tests.EndToEnd;
 /// Three nodes, each on a small disk of its own, are written full: they stay up, say so, and let deletes and compaction
 /// through; that clears it by itself, and what was acknowledged is there.
 /// </summary>
+[Long]
 public sealed class DiskReserveTests : ClusterTests
 {
     private const int Clients = 4;

@@ -10,6 +10,7 @@ namespace RaftCluster.Tests.EndToEnd;
 /// A node whose disk fails it ends at once, names what failed, and its exit code says it to scripts; the others go on, and
 /// with a disk in order it comes back and has everything.
 /// </summary>
+[Long]
 public sealed class DiskTests : ClusterTests
 {
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(120);

@@ -12,6 +12,7 @@ using RaftCluster.Tests.Node.Http;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary><c>raftctl import --from-etcd</c>: the way in.</summary>
+[Long]
 public sealed class EtcdImportTests
 {
     private static readonly TimeSpan _bound = TimeSpan.FromMinutes(3);

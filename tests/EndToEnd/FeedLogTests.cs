@@ -11,6 +11,7 @@ namespace RaftCluster.Tests.EndToEnd;
 /// The feed against the log itself: what nodes have on their disks in the end, read there and played by the model, is what
 /// every consumer was given; rows of tables, transactions, and what goes with leases.
 /// </summary>
+[Long]
 public sealed class FeedLogTests : ClusterTests
 {
     private const int Kills = 3;

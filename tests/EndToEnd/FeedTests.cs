@@ -7,6 +7,7 @@ using RaftCluster.Tests.EndToEnd.Writing;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>The change feed over nodes that are killed, cut off and rebuilt from snapshots: exactly the log, from wherever it is read.</summary>
+[Long]
 public sealed class FeedTests : ClusterTests
 {
     private const int Rounds = 3;

@@ -3,6 +3,7 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>Any node takes any request.</summary>
+[Long]
 public sealed class ForwardingTests(SharedCluster shared) : SharedClusterTests(shared)
 {
     [Fact]

@@ -5,6 +5,7 @@ using RaftCluster.Tests.EndToEnd.Etcd;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>The programs of the page on other languages run as they stand there.</summary>
+[Long]
 public sealed class LanguagesPageTests(SharedCluster shared) : SharedClusterTests(shared)
 {
     private protected override int Count => 1;

@@ -6,6 +6,7 @@ namespace RaftCluster.Tests.EndToEnd;
 /// <summary>
 /// A follower that slept wakes to requests that have been waiting at its door: what it acknowledges from then on, it keeps.
 /// </summary>
+[Long]
 public sealed class LateRequestTests : ClusterTests
 {
     private const int Rounds = 3;

@@ -4,6 +4,7 @@ using RaftCluster.Tests.EndToEnd.Writing;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>The leadership goes round under load, and nothing that was acknowledged is lost, nor anything unknown.</summary>
+[Long]
 public sealed class LeadershipTests : ClusterTests
 {
     [Fact]

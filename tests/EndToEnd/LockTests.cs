@@ -6,6 +6,7 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>Leases and locks of real nodes: holders that stop, leaders that are killed.</summary>
+[Long]
 public sealed class LockTests : ClusterTests
 {
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(30);

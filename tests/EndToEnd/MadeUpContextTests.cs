@@ -6,6 +6,7 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>Only a real process ends where an invariant breaks, so only it shows that bad bytes break none.</summary>
+[Long]
 public sealed class MadeUpContextTests : ClusterTests
 {
     private const string Row = "/v1/tables/carts/rows/k";

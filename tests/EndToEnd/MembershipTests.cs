@@ -6,6 +6,7 @@ using ExitCode = RaftCluster.Node.ExitCode;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>A cluster that grows, shrinks and moves while it serves.</summary>
+[Long]
 public sealed class MembershipTests : ClusterTests
 {
     private static readonly TimeSpan ChangeBound = TimeSpan.FromSeconds(90);

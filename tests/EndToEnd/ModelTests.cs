@@ -5,6 +5,7 @@ using RaftCluster.Tests.EndToEnd.Model;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>Random requests through all nodes, each answer held against a model that has no disk, no network and no other nodes.</summary>
+[Long]
 public sealed class ModelTests : ClusterTests
 {
     private const int Operations = 2_000;

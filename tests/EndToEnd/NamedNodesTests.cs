@@ -5,6 +5,7 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>Nodes that are all told alike, as a stateful set tells its pods, and know each other by a name: this machine's.</summary>
+[Long]
 public sealed class NamedNodesTests
 {
     [Fact]

@@ -8,6 +8,7 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>What an operator asks of real nodes: the doctor, a bundle for a report, what the disks hold.</summary>
+[Long]
 public sealed class OperationsTests(SharedCluster shared) : SharedClusterTests(shared)
 {
     private const string Secret = "planted-hunter2";

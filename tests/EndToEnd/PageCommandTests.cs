@@ -7,6 +7,7 @@ namespace RaftCluster.Tests.EndToEnd;
 /// Every command that a page shows is typed as it stands there, line by line, and does what its comment says
 /// (<see cref="PageShell"/>). All pages share one cluster, which is emptied in between.
 /// </summary>
+[Long]
 public sealed class PageCommandTests : ClusterTests
 {
     /// <summary>A busy machine elects nobody meanwhile, and feeds end soon after the event that was waited for.</summary>

@@ -4,6 +4,7 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>Nodes that make backups by themselves, all into one folder.</summary>
+[Long]
 public sealed class ScheduledBackupTests : ClusterTests
 {
     private const int Kept = 2;

@@ -3,6 +3,7 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>A node whose copy of the tables without a leader is an old one notices that.</summary>
+[Long]
 public sealed class SetBackCopyTests : ClusterTests
 {
     private const string Rows = "/v1/tables/carts/rows";

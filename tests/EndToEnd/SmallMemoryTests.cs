@@ -4,6 +4,7 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>A node with 512 MiB applies short requests that name more bytes of rows than it has memory.</summary>
+[Long]
 public sealed class SmallMemoryTests : ClusterTests
 {
     private const int Rows = 130;

@@ -3,6 +3,7 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>A leader that slept through its own deposition must not speak for the cluster when it wakes.</summary>
+[Long]
 public sealed class StaleLeaderTests : ClusterTests
 {
     private const int Rounds = 5;

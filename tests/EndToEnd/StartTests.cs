@@ -11,6 +11,7 @@ using ExitCode = RaftCluster.Node.ExitCode;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>When a node won't start, it says why in one line, and its exit code says it to scripts.</summary>
+[Long]
 public sealed class StartTests(SharedCluster shared) : SharedClusterTests(shared)
 {
     private protected override int Count => 1;

@@ -4,6 +4,7 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>The first request that needs a newer entry, and who joins afterwards.</summary>
+[Long]
 public sealed class StateVersionTests : ClusterTests
 {
     private protected override string[] Options => ["--state-version", "2"];

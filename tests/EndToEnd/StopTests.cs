@@ -5,6 +5,7 @@ using ExitCode = RaftCluster.Node.ExitCode;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>A node that is asked to stop leaves nothing behind and nobody waiting.</summary>
+[Long]
 public sealed class StopTests : ClusterTests
 {
     [Fact]

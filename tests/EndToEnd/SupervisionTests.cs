@@ -7,6 +7,7 @@ using ExitCode = RaftCluster.Node.ExitCode;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>What a node tells systemd, and whoever asks for its health.</summary>
+[Long]
 public sealed class SupervisionTests(SharedCluster shared) : SharedClusterTests(shared)
 {
     private protected override int Count => 1;

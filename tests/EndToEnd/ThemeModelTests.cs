@@ -10,6 +10,7 @@ namespace RaftCluster.Tests.EndToEnd;
 /// requests and all nodes between them. A request that got no certain answer is sent again under its key, so that exactly one
 /// history is right.
 /// </summary>
+[Long]
 public sealed class ThemeModelTests : ClusterTests
 {
     private const int Acts = 250;

@@ -6,6 +6,7 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>The state version with which a cluster begins, and how an operator raises it.</summary>
+[Long]
 public sealed class UpgradeFinishTests
 {
     [Fact]

@@ -152,7 +152,7 @@ public sealed class ConfigurationTests : NodeTests
         Assert.Throws<OptionsValidationException>(() => new ConfigurationBuilder().AddRaftCluster("a").Build()).Message,
         StringComparison.Ordinal);
 
-    [Theory]
+    [Theory, Long]
     [InlineData("plain\r\n", "A=plain")]
     [InlineData("\ufeff{ // why\r\n\"b\": true, }", "A:b=True")]
     [InlineData("[1,{\"c\":null}]", "A= A:0=1 A:1:c=")]

@@ -10,7 +10,7 @@ namespace RaftCluster.Tests.Merging;
 /// <summary>Merged rows without a leader show what the model says, on every copy and after every step.</summary>
 public sealed class LeaderlessModelTests
 {
-    [Fact]
+    [Fact, Long]
     public void Copies_show_what_the_model_says() =>
         Gen.Int.Seeded().Sample(static seed => new MergeScript(new Copies(), seed).Run(steps: 40), iter: 300);
 

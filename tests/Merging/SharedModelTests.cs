@@ -14,7 +14,7 @@ public sealed class SharedModelTests
 {
     private const string Sum = """[{"name":"n","nullable":false,"type":"number","merge":"sum"}]""";
 
-    [Fact]
+    [Fact, Long]
     public void Sites_show_what_the_model_says()
     {
         using var sites = new Sites();

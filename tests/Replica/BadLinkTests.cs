@@ -62,7 +62,7 @@ public sealed class BadLinkTests : DeviceTests
         Assert.Equal((10, ""), (await HoursAsync(), await ada.RefusedAsync()));
     }
 
-    [Theory]
+    [Theory, Long]
     [InlineData(false)]
     [InlineData(true)]
     public async Task Download_takes_smaller_pages_and_fetches_each_row_once(bool followsTheFeed)

@@ -16,7 +16,7 @@ public sealed class ReplicaModelTests : DeviceTests
 
     private readonly List<Made> _made = [];
 
-    [Theory]
+    [Theory, Long]
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]

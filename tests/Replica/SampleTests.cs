@@ -6,7 +6,7 @@ namespace RaftCluster.Tests.Replica;
 
 public sealed class SampleTests
 {
-    [Fact]
+    [Fact, Long]
     public async Task Task_list_goes_offline_is_killed_and_loses_nothing()
     {
         await using var node = await TestNode.LeaderAsync();

@@ -123,7 +123,7 @@ public sealed class ChangeWalkTests : IDisposable
         Assert.Equal(["b", "kv", "gone", "users", "events"], reader.Tables());
     }
 
-    [Fact]
+    [Fact, Long]
     public void Random_histories_are_walked_as_the_model_applied_them() => Generated.Command.Array[1, 6].Array[20, 60].Seeded().Sample(
         entries =>
         {

@@ -43,7 +43,7 @@ public sealed class ClearingTests : IDisposable
         Assert.Equal("499", store.Value("a/0499", before));
     }
 
-    [Fact]
+    [Fact, Long]
     public void Reads_after_a_clearing_equal_those_after_single_deletes() => Gen.Select(Gen.Int[0, int.MaxValue], Gen.Int[16, 48]).Seeded().Sample(
         (seed, steps) =>
         {

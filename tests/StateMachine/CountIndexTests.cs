@@ -22,7 +22,7 @@ public sealed class CountIndexTests : IDisposable
 
     public void Dispose() => _folder.Dispose();
 
-    [Fact]
+    [Fact, Long]
     public void Counts_equal_walks_over_clears_crashes_copies_and_old_versions() => Gen.Int.Seeded().Sample(
         seed =>
         {

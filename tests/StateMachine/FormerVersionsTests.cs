@@ -42,7 +42,7 @@ public sealed class FormerVersionsTests : IDisposable
     }
 
     /// <summary>A range cleared after a revision has readers walk history; without one they go by the change log.</summary>
-    [Theory]
+    [Theory, Long]
     [InlineData(1, false)]
     [InlineData(2, false)]
     [InlineData(3, true)]

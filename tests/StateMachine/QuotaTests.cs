@@ -26,7 +26,7 @@ public sealed class QuotaTests : IDisposable
 
     public void Dispose() => _folder.Dispose();
 
-    [Fact]
+    [Fact, Long]
     public void Counts_are_those_of_a_recount_and_no_table_grows_beyond_its_quota() => Gen.Select(
         _operations.Array[1, 25], Gen.Int[1, 6], Gen.Int[20, 150]).Seeded().Sample(
         (transactions, maxRows, maxBytes) =>

@@ -13,7 +13,7 @@ public sealed class RowStoreCompactionTests : IDisposable
 
     public void Dispose() => _folder.Dispose();
 
-    [Fact]
+    [Fact, Long]
     public void From_the_floor_on_everything_reads_as_before_and_nothing_else_is_kept() => Gen
         .Select(Generated.Command.Array[1, 6].Array[5, 40], Gen.Double.Unit, Gen.Bool, Gen.Int[1, 7])
         .Seeded().Sample((entries, share, crash, slice) =>

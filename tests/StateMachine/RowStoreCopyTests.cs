@@ -13,7 +13,7 @@ public sealed class RowStoreCopyTests : IDisposable
 
     public void Dispose() => _folder.Dispose();
 
-    [Fact]
+    [Fact, Long]
     public async Task Copy_made_while_applying_stands_at_an_entrys_end_and_goes_on()
     {
         const int entries = 3_000;

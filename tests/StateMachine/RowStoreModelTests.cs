@@ -43,7 +43,7 @@ public sealed class RowStoreModelTests
         (2, Gen.Const((Step)new Step.Restart(Kill: true))),
         (1, Gen.Const((Step)new Step.CatchUp())));
 
-    [Fact]
+    [Fact, Long]
     public void Random_histories_agree_with_the_model() =>
         Steps.Array[Operations / 4, Operations / 3].Seeded().Sample(Run, iter: 4);
 

@@ -32,7 +32,7 @@ public sealed class RowStorePowerLossTests : IDisposable
 
     public void Dispose() => _folder.Dispose();
 
-    [Fact]
+    [Fact, Long]
     public async Task Power_loss_at_any_call_keeps_flushed_rows_and_whole_entries()
     {
         if (RecordedCalls.FolderOfThisProcess is { } folder)

@@ -191,7 +191,7 @@ public sealed class RowStoreSwitchTests : IDisposable
         GoesOn(store);
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Readers_flushes_and_copies_go_on_beside_switches_and_removed_folders()
     {
         const int switches = 25;

@@ -7,6 +7,7 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 namespace RaftCluster.Tests.EndToEnd.Etcd;
 
 /// <summary>The .NET client dotnet-etcd does with a cluster what it does with etcd.</summary>
+[Long]
 public sealed class DotnetEtcdTests(SharedCluster shared) : SharedClusterTests(shared)
 {
     private static readonly TimeSpan _bound = TimeSpan.FromMinutes(1);

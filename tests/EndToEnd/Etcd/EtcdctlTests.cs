@@ -4,6 +4,7 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 namespace RaftCluster.Tests.EndToEnd.Etcd;
 
 /// <summary>etcd's own command line works on a cluster: those of etcd 3.4 and 3.5 speak to different kinds of servers.</summary>
+[Long]
 public sealed class EtcdctlTests(SharedCluster shared) : SharedClusterTests(shared)
 {
     private string _program = "";

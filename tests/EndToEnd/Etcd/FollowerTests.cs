@@ -5,6 +5,7 @@ using RaftCluster.Tests.Node.Etcd;
 
 namespace RaftCluster.Tests.EndToEnd.Etcd;
 
+[Long]
 public sealed class FollowerTests(SharedCluster shared) : SharedClusterTests(shared)
 {
     [Fact]

@@ -3,6 +3,7 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 namespace RaftCluster.Tests.EndToEnd.Etcd;
 
 /// <summary>Clients of other languages do with a cluster what they do with etcd; their programs check each step themselves.</summary>
+[Long]
 public sealed class LibraryTests(SharedCluster shared) : SharedClusterTests(shared)
 {
     [Fact]

@@ -7,6 +7,7 @@ using RaftCluster.Tests.Node.Etcd;
 
 namespace RaftCluster.Tests.EndToEnd.Etcd;
 
+[Long]
 public sealed class MemberChangeTests : ClusterTests
 {
     private protected override int Count => 1;

@@ -6,6 +6,7 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 namespace RaftCluster.Tests.EndToEnd.Etcd;
 
 /// <summary>Patroni keeps a PostgreSQL available by way of a cluster.</summary>
+[Long]
 public sealed class PatroniTests : ClusterTests
 {
     private static readonly TimeSpan _bound = TimeSpan.FromMinutes(2);

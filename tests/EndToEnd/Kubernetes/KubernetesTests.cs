@@ -12,6 +12,7 @@ namespace RaftCluster.Tests.EndToEnd.Kubernetes;
 /// The steps of docs/operate/kubernetes.md with the real control plane. It runs only where <c>RAFT_KUBERNETES</c>
 /// names the folder of Kubernetes' programs, as <c>.ci/kubernetes</c> does.
 /// </summary>
+[Long]
 public sealed partial class KubernetesTests
 {
     private const string Default = "/api/v1/namespaces/default";

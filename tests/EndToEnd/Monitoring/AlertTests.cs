@@ -3,6 +3,7 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 namespace RaftCluster.Tests.EndToEnd.Monitoring;
 
 /// <summary>Faults put into a real cluster make the alerts fire that are meant for them, and mended they clear.</summary>
+[Long]
 public sealed class AlertTests : PrometheusTests
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
@@ -46,6 +47,7 @@ public sealed class AlertTests : PrometheusTests
 }
 
 /// <summary>Nodes whose disks are below the reserve and whose backups fail.</summary>
+[Long]
 public sealed class DiskAndBackupAlertTests : PrometheusTests
 {
     private protected override int Count => 1;

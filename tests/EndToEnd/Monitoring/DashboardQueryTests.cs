@@ -4,6 +4,7 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 namespace RaftCluster.Tests.EndToEnd.Monitoring;
 
 /// <summary>Every query of every dashboard, asked of a real Prometheus about a real cluster that does a bit of everything.</summary>
+[Long]
 public sealed class DashboardQueryTests : PrometheusTests
 {
     /// <summary>What shows nothing in this cluster, each with why.</summary>

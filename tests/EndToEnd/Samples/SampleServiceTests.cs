@@ -9,6 +9,7 @@ using Eventually = RaftCluster.Tests.EndToEnd.Cluster.Eventually;
 namespace RaftCluster.Tests.EndToEnd.Samples;
 
 /// <summary>The sample service as a process, on the cluster of the testing package.</summary>
+[Long]
 public sealed class SampleServiceTests
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;

@@ -6,7 +6,6 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 namespace RaftCluster.Tests.EndToEnd.Security;
 
 /// <summary>Real nodes that speak TLS with each other and with clients, and ask for tokens.</summary>
-[Trait("Kind", "Processes")]
 public sealed class SecureClusterTests : IAsyncLifetime
 {
     private const string Admin = "the-token-of-those-who-run-it";
@@ -74,7 +73,7 @@ public sealed class SecureClusterTests : IAsyncLifetime
         Assert.Equal(["https", "https", "https", "https"], nodes);
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Peer_with_a_certificate_of_another_authority_is_refused()
     {
         Make(3, secure: true);
@@ -96,7 +95,7 @@ public sealed class SecureClusterTests : IAsyncLifetime
             "somebody says so", () => (_nodes[0].Log.Tail(1000) + _nodes[1].Log.Tail(1000)).Contains("is not to be trusted", StringComparison.Ordinal));
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task A_cluster_that_spoke_in_clear_goes_on_behind_certificates()
     {
         using (var clear = await StartInClearAsync())
@@ -120,7 +119,7 @@ public sealed class SecureClusterTests : IAsyncLifetime
         await KnownAtHttpsAsync(admin);
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task A_cluster_is_switched_over_node_by_node_while_it_is_written_to()
     {
         (await StartInClearAsync()).Dispose();

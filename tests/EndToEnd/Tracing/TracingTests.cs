@@ -7,6 +7,7 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 namespace RaftCluster.Tests.EndToEnd.Tracing;
 
 /// <summary>What an operator who was given the id of a trace finds: in the collector, in the nodes' logs, in their audit logs.</summary>
+[Long]
 public sealed class TracingTests
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;

@@ -34,7 +34,7 @@ public sealed class IncrementTests : IDisposable
 
     public void Dispose() => _folder.Dispose();
 
-    [Fact]
+    [Fact, Long]
     public void A_copy_and_its_increments_are_equal_to_the_store_in_every_byte() =>
         Gen.Select(Encoded.Array[1, 3].Array[0, 60], Encoded.Array[1, 3].Array[0, 60], Encoded.Array[1, 3].Array[0, 20])
             .Seeded().Sample(

@@ -23,7 +23,7 @@ public sealed class AllocationTests(ITestOutputHelper output)
     private static readonly Rows _rows = new(RowCount, keySize: 32, valueSize: 256);
     private readonly CancellationToken _cancellation = TestContext.Current.CancellationToken;
 
-    [Theory]
+    [Theory, Long]
     [InlineData(nameof(Work.Put), 4_700)]
     [InlineData(nameof(Work.GetLinearizable), 2_850)]
     [InlineData(nameof(Work.GetLocal), 1_360)]
@@ -50,7 +50,7 @@ public sealed class AllocationTests(ITestOutputHelper output)
         AssertWithin(50_700, Batch / 10, "a page", () => Ask(connection, Batch / 10));
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task An_event_allocates_for_each_reader_no_more_than()
     {
         await using var node = await WholeNode.StartAsync(_cancellation);

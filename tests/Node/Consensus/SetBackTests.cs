@@ -41,7 +41,7 @@ public sealed class SetBackTests
         await Eventually.HoldsAsync("n2 is whole", () => cluster["n2"].Status.RebuildReason is null);
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Set_back_majority_elects_only_the_node_that_has_all_writes()
     {
         await using var cluster = await StartManualAsync();

@@ -94,7 +94,7 @@ public sealed class DocumentAccessTests : IAsyncLifetime
         Assert.False(later.Has(Updates.Insert(1, 0)));
     }
 
-    [Theory]
+    [Theory, Long]
     [InlineData("PUT", "/v1/tokens/new", """{"role":"read","ttl":"1h"}""", 201)]
     [InlineData("PUT", "/v1/tokens/new", """{"role":"read","ttl":"61m"}""", 403)]
     [InlineData("PUT", "/v1/tokens/new", """{"role":"read"}""", 403)]

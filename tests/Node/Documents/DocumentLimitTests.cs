@@ -55,7 +55,7 @@ public sealed class DocumentLimitTests : IAsyncLifetime
         await Eventually.HoldsAsync("no memory", () => budgets.DocumentRooms.Used + budgets.EditorMessages.Used == 0);
     }
 
-    [Theory]
+    [Theory, Long]
     [InlineData(true)]
     [InlineData(false)]
     public async Task Edit_longer_than_a_row_is_saved(bool isMadeOffline)

@@ -6,7 +6,7 @@ namespace RaftCluster.Tests.Node.Documents;
 /// <summary>The rules of a room, without a node.</summary>
 public sealed class RoomTests : RoomTestBase
 {
-    [Fact]
+    [Fact, Long]
     public void Model_loses_nothing_that_was_saved_or_seen()
     {
         var folds = 0L;

@@ -21,7 +21,7 @@ public sealed class ClaimQueuesTests : IAsyncLifetime
 
     public ValueTask DisposeAsync() => _node.DisposeAsync();
 
-    [Theory]
+    [Theory, Long]
     [InlineData(1)]
     [InlineData(3)]
     public async Task Rows_read_grow_with_the_waiters_and_not_with_their_square(int nodes)

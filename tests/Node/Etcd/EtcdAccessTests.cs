@@ -48,7 +48,7 @@ public sealed class EtcdAccessTests : IDisposable
         }
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task A_node_that_asks_for_no_token_says_so_and_clients_go_on_without()
     {
         await using var node = await TestNode.LeaderAsync();

@@ -67,7 +67,7 @@ public sealed partial class AccessTests : IDisposable
 
     public void Dispose() => File.Delete(_file);
 
-    [Fact]
+    [Fact, Long]
     public async Task Every_path_and_verb_takes_a_sufficient_token_and_no_lesser_one()
     {
         await using var node = await TestNode.LeaderAsync(Asking);

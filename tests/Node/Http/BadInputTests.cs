@@ -99,7 +99,7 @@ public sealed class BadInputTests
         { "GET", "/metrics?name=x", [], "name" },
     };
 
-    [Theory]
+    [Theory, Long]
     [MemberData(nameof(Malformed))]
     public async Task Bad_input_is_refused_by_name_and_nothing_changes(string verb, string target, string[] headers, string field)
     {

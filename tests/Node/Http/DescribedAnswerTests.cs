@@ -24,7 +24,7 @@ public sealed class DescribedAnswerTests
         ApiDocument.Operations.Where(operation => operation.Verb != "HEAD").Select(operation => IdOf(operation.Json))
             .Except(ApiTour.All.Select(step => IdOf(step.Operation))));
 
-    [Fact]
+    [Fact, Long]
     public async Task Answers_have_every_declared_member_and_no_other()
     {
         await using var node = await ApiTour.StartAsync();

@@ -10,7 +10,7 @@ public sealed class DescribedParameterTests
     /// <summary>Handlers look for these only to say why they refuse them.</summary>
     private static readonly string[] _explained = ["conflicts is about the copies", "conflicts is of reads"];
 
-    [Fact]
+    [Fact, Long]
     public async Task Parameter_that_is_not_described_is_refused_as_unknown()
     {
         var names = NamesInSources().Except(RequestOptionNames.Parameters.Keys).ToList();

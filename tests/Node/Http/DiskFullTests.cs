@@ -92,7 +92,7 @@ public sealed class DiskFullTests
         Assert.Equal(200, (await node.SendAsync(verb, target, body)).Status);
     }
 
-    [Theory]
+    [Theory, Long]
     [InlineData("""{"op":"append","key":"big/N","value":"x"}""")]
     [InlineData("""{"op":"put","key":"big/N","value":"x"}""")]
     [InlineData("""{"op":"delete","key":"big/N"}""")]

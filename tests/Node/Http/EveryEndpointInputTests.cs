@@ -239,7 +239,7 @@ public sealed partial class EveryEndpointInputTests
             .Where(verb => verb.Name != "parameters")
             .Select(verb => $"{verb.Name.ToUpperInvariant()} {path.Name}"))];
 
-    [Theory]
+    [Theory, Long]
     [MemberData(nameof(Operations))]
     public async Task An_operation_refuses_each_wrong_value_of_each_parameter_by_name(string operation)
     {
@@ -264,7 +264,7 @@ public sealed partial class EveryEndpointInputTests
         }
     }
 
-    [Theory]
+    [Theory, Long]
     [MemberData(nameof(Operations))]
     public async Task An_operation_refuses_each_wrong_body_and_says_where_it_is_wrong(string operation)
     {

@@ -89,7 +89,7 @@ public sealed class FeedLimitsTests
         }
     }
 
-    [Theory]
+    [Theory, Long]
     [InlineData("", false)]
     [InlineData("from=1&", false)]
     [InlineData("", true)]
@@ -107,7 +107,7 @@ public sealed class FeedLimitsTests
         await Eventually.HoldsAsync("the reader is let go", () => node.Feeds.Readers == 0);
     }
 
-    [Theory]
+    [Theory, Long]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_slow_reader_that_wakes_up_is_told_where_to_go_on(bool lines)

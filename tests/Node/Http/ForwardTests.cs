@@ -6,7 +6,7 @@ namespace RaftCluster.Tests.Node.Http;
 /// <summary>A follower has the leader answer: once, in time, and never in a circle.</summary>
 public sealed class ForwardTests
 {
-    [Theory]
+    [Theory, Long]
     [InlineData("PUT", "/v1/kv/a", 201)]
     [InlineData("PUT", "/v1/kv/..%2F..//b%20?durability=all", 201)]
     [InlineData("DELETE", "/v1/kv/none", 404)]
@@ -55,7 +55,7 @@ public sealed class ForwardTests
         Assert.Equal((412, "precondition-failed", "\"2\""), (refused.Status, refused.Code, refused["ETag"]));
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task A_read_that_is_forwarded_is_streamed_back()
     {
         var (leader, follower) = await TestNode.PairAsync();
@@ -92,7 +92,7 @@ public sealed class ForwardTests
         Assert.Equal(0, leader.Store.Applied.Revision);
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Two_nodes_that_take_each_other_for_the_leader_do_not_send_in_a_circle()
     {
         var (leader, follower) = await TestNode.PairAsync();

@@ -32,7 +32,7 @@ public sealed class HealthTests
         Assert.Equal((503, "[-]leader: no leader is known\nreadyz failed\n", "1"), (answer.Status, answer.Text, answer["Retry-After"]));
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Follower_is_not_ready_while_the_leaders_http_port_is_closed()
     {
         var members = TestNode.Members(2);

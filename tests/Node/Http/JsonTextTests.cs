@@ -12,7 +12,7 @@ public sealed class JsonTextTests
     public void Values_names_and_brackets_have_a_limit(int most, object? kind) =>
         Assert.Equal(kind, StrictJson.Check("""{"a":[{},1,",,,,[["]}"""u8, most)?.Kind);
 
-    [Theory]
+    [Theory, Long]
     [InlineData("v")]
     [InlineData("é😀<\u007f")]
     [InlineData("""\ud83d\ude00\n\"\\é""")]

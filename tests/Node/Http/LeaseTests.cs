@@ -39,7 +39,7 @@ public sealed class LeaseTests
         { "PUT", "/v1/kv/a?lease=1&ttl=3s", "v", [], "lease" },
     };
 
-    [Theory]
+    [Theory, Long]
     [MemberData(nameof(Malformed))]
     public async Task Malformed_lease_request_is_refused_by_name_and_changes_nothing(
         string verb, string target, string? body, string[] headers, string field)

@@ -124,7 +124,7 @@ public sealed class MembersTests
         Assert.Equal((504, "commit-timeout", "unknown"), (answer.Status, answer.Code, answer.Outcome));
     }
 
-    [Theory]
+    [Theory, Long]
     [InlineData("POST", "/v1/members", "", "body")]
     [InlineData("POST", "/v1/members", "[]", "body")]
     [InlineData("POST", "/v1/members", "{", "body")]

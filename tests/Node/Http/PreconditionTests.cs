@@ -27,7 +27,7 @@ public sealed class PreconditionTests
         { "b", "If-None-Match: \"2\"", true },
     };
 
-    [Theory]
+    [Theory, Long]
     [MemberData(nameof(Conditions))]
     public async Task A_put_holds_to_its_condition(string key, string condition, bool accepted)
     {

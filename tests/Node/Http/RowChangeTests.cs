@@ -60,7 +60,7 @@ public sealed class RowChangeTests
             """{"stock":4,"tags":["b"],"sizes":{"s":{"n":1,"o":2}},"note":"x"}""", (await node.GetAsync(Row)).Text);
     }
 
-    [Theory]
+    [Theory, Long]
     [InlineData("""[]""", "body")]
     [InlineData("""[1]""", "[0]")]
     [InlineData("""[{"op":"inc","column":"stock"}]""", "[0].op")]
@@ -145,7 +145,7 @@ public sealed class RowChangeTests
         Assert.Equal(10, (await node.GetAsync(Row)).Json.GetProperty("stock").GetInt32());
     }
 
-    [Theory]
+    [Theory, Long]
     [InlineData("merge", "create", "PUT")]
     [InlineData("merge", "create from a 404", "PUT")]
     [InlineData("merge", "save", "PUT")]

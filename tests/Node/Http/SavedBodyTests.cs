@@ -17,7 +17,7 @@ public sealed class SavedBodyTests
         { "utf-32", true, "application/json" },
     };
 
-    [Theory]
+    [Theory, Long]
     [MemberData(nameof(Saved))]
     public async Task Every_endpoint_reads_it(string name, bool isMarked, string type)
     {

@@ -129,7 +129,7 @@ public sealed class SlicedAnswerTests
         Assert.Equal(expected, (await node.GetAsync($"/v1/tables/t/rows?keys=true{query}")).Text);
     }
 
-    [Theory]
+    [Theory, Long]
     [InlineData("GET", "/v1/tables/t/rows", null)]
     [InlineData("POST", "/v1/txn", """{"then":[{"op":"range","table":"t"}]}""")]
     [InlineData("POST", "/v1/txn", """{"then":[{"op":"range","table":"t"},{"op":"put","key":"a","value":"v"}]}""")]

@@ -81,7 +81,7 @@ public sealed class TableInputTests
         { "GET", "t!/rows", "", "table" },
     };
 
-    [Theory]
+    [Theory, Long]
     [MemberData(nameof(Malformed))]
     public async Task Bad_input_is_refused_by_name_and_nothing_changes(string verb, string target, string body, string field)
     {

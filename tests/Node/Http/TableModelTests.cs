@@ -27,7 +27,7 @@ public sealed class TableModelTests
         (1, _key.Select(key => (object)("DELETE", key, new Dictionary<string, string>()))),
         (4, Gen.Select(_name, Gen.OneOf("eq", "ne", "lt", "le", "gt", "ge"), _value, (name, comparison, value) => (object)(name, comparison, value))));
 
-    [Fact]
+    [Fact, Long]
     public async Task A_table_does_what_a_plain_model_does()
     {
         await using var node = await TestNode.LeaderAsync();

@@ -31,7 +31,7 @@ public sealed class TargetTests
         { "%01%7F", "\u0001\u007f" },
     };
 
-    [Theory]
+    [Theory, Long]
     [MemberData(nameof(Keys))]
     public async Task A_key_is_the_decoded_tail_of_the_raw_target(string tail, string key)
     {

@@ -19,7 +19,7 @@ public sealed class TransactionModelTests
     private static readonly Gen<(Step[] If, Step[] Then, Step[] Else)> _transaction =
         Gen.Select(_condition.Array[0, 2], _operation.Array[0, 5], _operation.Array[0, 5]);
 
-    [Fact]
+    [Fact, Long]
     public async Task Transactions_do_what_a_plain_model_does()
     {
         await using var node = await TestNode.LeaderAsync();

@@ -84,7 +84,7 @@ public sealed class TransactionTests
         { """{"table":"$tables","key":"t","revision":3}""", true },
     };
 
-    [Theory]
+    [Theory, Long]
     [MemberData(nameof(Conditions))]
     public async Task Conditions_choose_the_branch(string condition, bool holds)
     {
@@ -262,7 +262,7 @@ public sealed class TransactionTests
         { """{"then":[{"op":"put","table":"e","value":{}},{"op":"put","table":"e","value":{}}]}""", "then[1].table" },
     };
 
-    [Theory]
+    [Theory, Long]
     [MemberData(nameof(Malformed))]
     public async Task Malformed_transaction_is_refused_by_place_and_changes_nothing(string transaction, string field)
     {

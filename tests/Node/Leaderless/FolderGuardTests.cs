@@ -264,7 +264,7 @@ public sealed class FolderGuardTests
         Assert.Empty(copies.Nodes.SelectMany(node => Directory.GetFiles(node.Data, "leaderless.lost-*")));
     }
 
-    [Theory]
+    [Theory, Long]
     [InlineData(ForkIndex - 1, null)]
     [InlineData(ForkIndex, "")]
     [InlineData(ForkIndex, "TABLE\nhistory 0000000000000007\n")]

@@ -16,7 +16,7 @@ public sealed class GivenUpDiskTests
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    [Theory]
+    [Theory, Long]
     [MemberData(nameof(Rules))]
     public async Task Holder_that_was_given_up_sets_its_rows_aside(string rule)
     {
@@ -37,7 +37,7 @@ public sealed class GivenUpDiskTests
         Assert.Equal([key], cluster[2].LostKeys);
     }
 
-    [Theory]
+    [Theory, Long]
     [MemberData(nameof(Rules))]
     public async Task Voter_that_was_given_up_sets_its_rows_aside_and_is_filled(string rule)
     {

@@ -8,7 +8,7 @@ public sealed class LeavingTests
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    [Theory]
+    [Theory, Long]
     [InlineData(true, "the disk of n3 is low")]
     [InlineData(false, "n3 does not answer")]
     public async Task Removal_that_waits_names_the_member_that_takes_no_rows(bool isLow, string cause)

@@ -206,7 +206,7 @@ public sealed class MergedValueTests
         Assert.Equal((Row(1), null), (await copies[1].ValueAsync("deleted"), await copies[1].ValueAsync("expired")));
     }
 
-    [Theory]
+    [Theory, Long]
     [InlineData("number", "7", "sum", "10", "8", "8", "9")]
     [InlineData("sum", "7", "sum", "10", "8", "8", "9")]
     [InlineData("string", "\"old\"", "sum", "10", "11", "11", "12")]

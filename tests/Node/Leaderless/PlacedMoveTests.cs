@@ -35,7 +35,7 @@ public sealed class PlacedMoveTests
         Assert.IsType<RowOutcome.TooFewCopies>(refusal);
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Majorities_stay_fresh_while_members_join_leave_and_n_changes()
     {
         await using var cluster = await TestPlacement.StartAsync(7, 3);

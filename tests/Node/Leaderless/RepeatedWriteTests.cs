@@ -15,7 +15,7 @@ public sealed class RepeatedWriteTests
     /// <summary>The first attempt began an hour ago, so every write of a test has followed it.</summary>
     private static readonly Repetition _again = Repetition.Parse("true; age=3600000");
 
-    [Theory]
+    [Theory, Long]
     [InlineData("newest", Mine, Theirs)]
     [InlineData("newest", Mine, null)]
     [InlineData("newest", null, Theirs)]

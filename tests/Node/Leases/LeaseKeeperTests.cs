@@ -219,7 +219,7 @@ public sealed partial class LeaseKeeperTests
         await leader.EndedAsync(id);
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task A_hundred_thousand_leases_end_by_one_timer_in_few_entries()
     {
         const int Many = 100_000;

@@ -127,7 +127,7 @@ public sealed class CrashTests
         },
     };
 
-    [Theory]
+    [Theory, Long]
     [MemberData(nameof(Stories))]
     public async Task A_crash_at_any_call_leaves_a_readable_log(string story, bool background)
     {
@@ -148,7 +148,7 @@ public sealed class CrashTests
         }
     }
 
-    [Theory]
+    [Theory, Long]
     [MemberData(nameof(Stories))]
     public async Task A_call_that_fails_stops_the_process_and_nothing_is_retried(string story, bool background)
     {

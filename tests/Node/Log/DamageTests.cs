@@ -80,7 +80,7 @@ public sealed class DamageTests
         Assert.Contains(expected, Assert.Single(_fatal).Message, StringComparison.Ordinal);
     }
 
-    [Theory]
+    [Theory, Long]
     [InlineData(0)]
     [InlineData(0xA5)]
     public async Task A_torn_tail_of_every_length_is_cut(int rest)

@@ -9,7 +9,7 @@ public sealed class LogModelTests
 {
     private static readonly Gen<(int What, int A, int B, int C)> _step = Gen.Select(Gen.Int[0, 7], Gen.Int[0, 1000], Gen.Int[0, 1000], Gen.Int[0, 1500]);
 
-    [Fact]
+    [Fact, Long]
     public async Task Any_operations_leave_what_a_list_would_hold()
         => await _step.Array[1, 40].Seeded().SampleAsync(RunAsync, iter: 400);
 

@@ -44,7 +44,7 @@ public sealed class CutOffTests : IAsyncLifetime
         return ValueTask.CompletedTask;
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task A_recovery_is_done_again_and_keeps_what_was_there_before_the_first()
     {
         var whole = _folder.Sub("n2");
@@ -81,7 +81,7 @@ public sealed class CutOffTests : IAsyncLifetime
         Assert.Superset(new HashSet<string> { "rename of identity.json", "rename of configuration" }, met);
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Cut_off_restore_is_whole_or_unusable_and_leaves_the_backup_intact()
     {
         var (backup, reached) = await BackUpAsync();

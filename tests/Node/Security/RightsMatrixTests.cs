@@ -56,7 +56,7 @@ public sealed partial class RightsMatrixTests
 
     public static TheoryData<string> Kinds => [.. $"{Readers} monitor no-role site".Split(' ')];
 
-    [Theory, MemberData(nameof(Kinds))]
+    [Theory, Long, MemberData(nameof(Kinds))]
     public async Task Both_protocols_give_a_token_the_same_verdicts(string kind)
     {
         await using var node = await StartAsync();

@@ -78,7 +78,7 @@ public sealed class TokenLifeTests
         await node.DoAsync("PUT /v1/kv/a x", await node.MakeTokenAsync(name, "{'role':'write'}"));
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Guesses_beyond_the_limit_are_rejected_and_hold_up_nobody_else()
     {
         var passwords = new Passwords();

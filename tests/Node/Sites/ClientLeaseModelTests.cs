@@ -17,7 +17,7 @@ public sealed class ClientLeaseModelTests
     public static MatrixTheoryData<string, bool, byte> Cases { get; } =
         new(["newest", "record", "merge"], [false, true], [PageFormats.Third, PageFormats.Second]);
 
-    [Theory]
+    [Theory, Long]
     [MemberData(nameof(Cases))]
     public void Rows_end_with_the_lease_at_all_sites(string rule, bool replaces, byte lastFormat)
     {

@@ -10,7 +10,7 @@ public sealed class ClientLeaseTests
 {
     private const string Patch = "Content-Type: application/merge-patch+json";
 
-    [Theory]
+    [Theory, Long]
     [InlineData("newest")]
     [InlineData("merge")]
     public async Task Rows_last_while_their_site_is_away_and_end_once_it_is_taken_out(string rule)
@@ -35,7 +35,7 @@ public sealed class ClientLeaseTests
         Assert.Empty(eu.RowsOf(SystemTables.Leases));
     }
 
-    [Theory]
+    [Theory, Long]
     [InlineData("newest")]
     [InlineData("record")]
     [InlineData("merge")]

@@ -170,7 +170,7 @@ public sealed class DepartureTests
         }
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Home_leaves_only_by_force_and_then_the_owner_takes_its_rows()
     {
         await using var eu = await StartAsync("eu");

@@ -43,7 +43,7 @@ public sealed class HeardTablesTests
         await eu.SeesAsync("2", row);
     }
 
-    [Theory]
+    [Theory, Long]
     [InlineData("\"record\"", "--with eu --conflicts record' here")]
     [InlineData("\"home\",\"home\":{\"\":\"eu\",\"us/\":\"us\"}", "--conflicts home --home eu us/=us' here")]
     [InlineData("\"home\",\"home\":{\"\":\"eu\",\"a b\":\"us\"}", "PUT its definition, which has the rule home")]

@@ -202,7 +202,7 @@ public sealed class HomeRequestTests
         await eu.WriteAsync("PUT", Row, "{}", "If-None-Match: *", "Idempotency-Key: a");
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Replaced_home_hears_all_sites_before_it_gives_out_a_name()
     {
         await using var us = await StartAsync("us");

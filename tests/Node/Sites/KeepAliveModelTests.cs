@@ -22,7 +22,7 @@ public sealed class KeepAliveModelTests
     public static MatrixTheoryData<string, bool, string> Cases { get; } =
         new(["newest", "record", "merge"], [false, true], ["22", "33", "32"]);
 
-    [Theory]
+    [Theory, Long]
     [MemberData(nameof(Cases))]
     public void Row_lasts_a_full_term_after_its_last_keep_alive(string rule, bool removes, string formats)
     {

@@ -12,7 +12,7 @@ public sealed class LongTransactionTests
 {
     private const int Rows = 20;
 
-    [Theory]
+    [Theory, Long]
     [InlineData("newest", 5)]
     [InlineData("merge", 5)]
     [InlineData("newest", 4)]
@@ -51,7 +51,7 @@ public sealed class LongTransactionTests
             parts.SelectMany(static part => SiteChange.ReadAll(part)).Select(static change => change.Kind));
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Long_page_states_its_length_to_a_proxy_that_takes_no_chunks()
     {
         await using var eu = await StartAsync("eu");

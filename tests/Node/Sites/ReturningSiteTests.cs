@@ -13,7 +13,7 @@ public sealed class ReturningSiteTests
     private const string Sum = """ "conflicts":"merge","columns":[{"name":"n","type":"number","merge":"sum"}]""";
     private const string Ten = """{"n":10}""";
 
-    [Theory]
+    [Theory, Long]
     [InlineData("newest", false)]
     [InlineData("merge", false)]
     [InlineData("merge", true)]
@@ -51,7 +51,7 @@ public sealed class ReturningSiteTests
         Assert.All([eu, us], site => Assert.Equal(joins ? "gone stays" : "stays", KeysOf(site)));
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Sums_of_a_table_that_both_sites_share_again_never_add_up()
     {
         await using var eu = await StartAsync("eu");
@@ -74,7 +74,7 @@ public sealed class ReturningSiteTests
         Assert.Equal(Ten, (await eu.GetAsync($"{Table}/rows/stays")).Text);
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Rows_of_a_backup_from_before_the_sharing_wait_too()
     {
         await using var eu = await StartAsync("eu");
@@ -109,7 +109,7 @@ public sealed class ReturningSiteTests
         Assert.Equal(code, (await eu.SendAsync("PUT", $"/v1/sites/{name}", body)).Code);
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Set_back_site_does_not_replace_the_write_that_it_lost()
     {
         await using var eu = await StartAsync("eu");
@@ -125,7 +125,7 @@ public sealed class ReturningSiteTests
         Assert.Equal(both, await us.ConflictsAsync());
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Set_back_site_warns_until_an_operator_dismisses_that()
     {
         await using var eu = await StartAsync("eu");
@@ -140,7 +140,7 @@ public sealed class ReturningSiteTests
         Assert.Empty(await us.WarningsAsync());
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Site_that_is_set_back_twice_keeps_each_change_of_a_sum()
     {
         await using var eu = await StartAsync("eu");

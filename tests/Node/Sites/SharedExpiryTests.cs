@@ -53,7 +53,7 @@ public sealed class SharedExpiryTests
         }
     }
 
-    [Theory]
+    [Theory, Long]
     [InlineData("prompt", true, true)]
     [InlineData("prompt", true, false)]
     [InlineData("record", false, true)]
@@ -90,7 +90,7 @@ public sealed class SharedExpiryTests
         }
     }
 
-    [Theory]
+    [Theory, Long]
     [InlineData("prompt")]
     [InlineData("record")]
     [InlineData("newest")]

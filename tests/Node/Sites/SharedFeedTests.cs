@@ -65,7 +65,7 @@ public sealed class SharedFeedTests
         }
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Large_range_goes_in_steps_and_a_repeated_request_removes_nothing()
     {
         await using var eu = await StartAsync("eu");

@@ -43,7 +43,7 @@ public sealed class SharedKeepAliveTests
         await eu.WriteAsync("PUT", $"/v1/leases/{atEu.Id}");
     }
 
-    [Theory]
+    [Theory, Long]
     [InlineData("newest", false)]
     [InlineData("newest", true)]
     [InlineData("prompt", false)]
@@ -252,7 +252,7 @@ public sealed class SharedKeepAliveTests
         Assert.True(LeaseOf(us).Expiry.Deadline >= first.Deadline + 1_000_000);
     }
 
-    [Theory]
+    [Theory, Long]
     [InlineData(true, 0, true)]
     [InlineData(false, 0, false)]
     [InlineData(true, 2, false)] // The other sites would have ended the row long ago.

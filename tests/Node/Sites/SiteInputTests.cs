@@ -32,7 +32,7 @@ public sealed class SiteInputTests
         }
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Second_cluster_of_one_name_is_shut_out_until_it_replaces_the_first()
     {
         await using var eu = await StartAsync("eu");
@@ -82,7 +82,7 @@ public sealed class SiteInputTests
         Assert.Equal(7, (await eu.GetAsync($"{Path}/rows/1?conflicts=false")).Json.GetProperty("a").GetInt32());
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Merged_row_may_have_any_number_of_members_with_any_names()
     {
         await using var eu = await StartAsync("eu");

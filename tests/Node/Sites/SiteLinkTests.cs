@@ -9,7 +9,7 @@ public sealed class SiteLinkTests
 {
     private const string Two = """{"sites":["eu","us"]}""";
 
-    [Fact]
+    [Fact, Long]
     public async Task Transaction_longer_than_an_entry_arrives_in_one_revision()
     {
         await using var eu = await StartAsync("eu");
@@ -114,7 +114,7 @@ public sealed class SiteLinkTests
         Assert.Equal(2, Assert.Single(us.RowsOf().CountBy(row => row.Revision)).Value);
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Confirmed_tombstone_goes_and_a_new_row_of_its_key_is_no_conflict()
     {
         await using var eu = await StartAsync("eu", options => options with { SiteBacklog = TimeSpan.FromSeconds(1) });

@@ -8,7 +8,7 @@ namespace RaftCluster.Tests.Node.Sites;
 /// <summary>Sites agree on rows and lost versions, also when they forget tombstones, copy or are restored.</summary>
 public sealed class SiteModelTests
 {
-    [Theory]
+    [Theory, Long]
     [InlineData("newest", false)]
     [InlineData("newest", true)]
     [InlineData("record", true)]

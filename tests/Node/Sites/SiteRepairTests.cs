@@ -14,7 +14,7 @@ public sealed class SiteRepairTests
 {
     private const string Two = """{"sites":["eu","us"]}""";
 
-    [Theory]
+    [Theory, Long]
     [InlineData(0)]
     [InlineData(60)]
     public async Task Site_that_was_set_back_takes_a_new_id_and_both_get_all_rows(int writesSince)
@@ -86,7 +86,7 @@ public sealed class SiteRepairTests
         Assert.Equal("""{"n":2}""", (await restored.GetAsync($"{TestSites.Table}/rows/k")).Text);
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Deleted_row_stays_deleted_after_a_replacement_and_a_restore()
     {
         await using var us = await StartAsync(
@@ -117,7 +117,7 @@ public sealed class SiteRepairTests
         Assert.Equal("stays", Text(Assert.Single(eu.RowsOf()).Key));
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Compare_repairs_both_sites_and_then_finds_nothing()
     {
         await using var eu = await StartAsync("eu");
@@ -134,7 +134,7 @@ public sealed class SiteRepairTests
         Assert.Equal(404, (await eu.SendAsync("POST", "/v1/sites/mars/compare")).Status);
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Compare_brings_a_missing_deadline_and_counts_no_repair()
     {
         await using var eu = await StartAsync("eu");
@@ -154,7 +154,7 @@ public sealed class SiteRepairTests
         Assert.NotEqual(0, Assert.Single(us.RowsOf()).Lease);
     }
 
-    [Theory]
+    [Theory, Long]
     [InlineData("""{"sites":["us","eu"],"maxRows":7}""", "the sites do not agree on its definition")]
     [InlineData("{}", "only eu shares it")]
     public async Task Compare_names_a_table_that_it_left_out(string atUs, string why)
@@ -177,7 +177,7 @@ public sealed class SiteRepairTests
         }
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Compare_during_a_catch_up_covers_all_earlier_writes()
     {
         await using var eu = await StartAsync("eu");

@@ -82,7 +82,7 @@ public sealed class SiteWarningTests
         Assert.Empty(eu.RowsOf());
     }
 
-    [Theory]
+    [Theory, Long]
     [InlineData("?ttl=1h", 1)]
     [InlineData("", 0)]
     public async Task Gap_in_the_other_sites_history_warns_if_rows_have_deadlines(string query, int count)

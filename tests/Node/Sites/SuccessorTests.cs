@@ -13,7 +13,7 @@ public sealed class SuccessorTests
     private const string Three = """{"sites":["eu","us","ap"]}""";
     private const string Unshared = """{"sites":[]}""";
 
-    [Theory]
+    [Theory, Long]
     [InlineData(true, true)]
     [InlineData(true, false)]
     [InlineData(false, true)]
@@ -35,7 +35,7 @@ public sealed class SuccessorTests
         Assert.Equal(("new", "new"), (KeysOf(eu), KeysOf(us)));
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Restored_table_comes_back_at_the_others_only_when_shared_again()
     {
         await using var eu = await StartAsync("eu");
@@ -53,7 +53,7 @@ public sealed class SuccessorTests
         await eu.SeesAsync("old", "{}");
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Site_that_was_away_keeps_the_dropped_table_apart()
     {
         await using var eu = await StartAsync("eu");
@@ -76,7 +76,7 @@ public sealed class SuccessorTests
         await us.SeesAsync("new", "{}");
     }
 
-    [Theory]
+    [Theory, Long]
     [InlineData("""{"sites":["us","eu","ap"]}""")]
     [InlineData("""{"sites":["eu","us","ap"]}""")]
     [InlineData("""{"sites":["eu","ap","us"]}""")]
@@ -102,7 +102,7 @@ public sealed class SuccessorTests
         Assert.Equal(("new", "new"), (KeysOf(eu), KeysOf(us)));
     }
 
-    [Theory]
+    [Theory, Long]
     [InlineData(true)]
     [InlineData(false)]
     public async Task Empty_site_in_place_of_a_lost_one_joins_no_dropped_table(bool meetsOldFirst)
@@ -136,7 +136,7 @@ public sealed class SuccessorTests
         Assert.Equal("new", KeysOf(eu));
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Site_that_left_and_was_let_in_again_merges_with_one_that_was_away()
     {
         await using var eu = await StartAsync("eu");
@@ -156,7 +156,7 @@ public sealed class SuccessorTests
         Assert.Equal("eu us ap", await SitesAsync(us));
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Site_that_hears_a_departure_after_the_return_takes_that_site_back()
     {
         await using var eu = await StartAsync("eu");
@@ -195,7 +195,7 @@ public sealed class SuccessorTests
         Assert.Equal(("eu us ap", "eu us ap"), (await SitesAsync(eu), await SitesAsync(ap)));
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Late_table_with_a_higher_edition_takes_no_follower_from_the_owner()
     {
         await using var eu = await StartAsync("eu");
@@ -235,7 +235,7 @@ public sealed class SuccessorTests
         Assert.Equal(("old", "old"), (KeysOf(eu), KeysOf(us)));
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Table_that_only_the_other_site_shares_anew_stops_no_other_one()
     {
         await using var eu = await StartAsync("eu");
@@ -271,7 +271,7 @@ public sealed class SuccessorTests
         await HasSitesAsync(us, "eu us ap");
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task New_table_does_not_connect_two_others_that_hear_it_first()
     {
         await using var eu = await StartAsync("eu");

@@ -73,7 +73,7 @@ public sealed class ShownRowTests : IAsyncLifetime
         Assert.Equal(shown, (await EventsAsync("from=1&table=t&format=debezium"))[0].Text("after"));
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Dropped_column_of_a_filter_pauses_and_skips_nothing()
     {
         await _node.SubscribeAsync("""{"table":"users","where":["salary:gt:0"]}""");

@@ -129,7 +129,7 @@ public sealed class SubscriptionRestoreTests : IAsyncLifetime
         Assert.Equal("a new", await ResumeAsync(restored));
     }
 
-    [Theory]
+    [Theory, Long]
     [InlineData(1, "of a")]
     [InlineData(2, null)]
     [InlineData(3, "of c")]

@@ -86,7 +86,7 @@ public sealed class CopyFormatTests
         Assert.True(CopyRecord.Merge(record, default).Equals(record));
     });
 
-    [Fact]
+    [Fact, Long]
     public void Any_bytes_are_read_or_noticed_and_nothing_worse() => Gen.Byte.Array[0, 60].Seeded().Sample(
         static bytes =>
         {

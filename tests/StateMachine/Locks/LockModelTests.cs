@@ -38,7 +38,7 @@ public sealed class LockModelTests
         (2, Gen.Select(Key, Key, Fences, (start, end, fences) => (Step)new Step.DeleteRange(start, end, fences))),
         (1, Gen.Const((Step)new Step.Restart())));
 
-    [Fact]
+    [Fact, Long]
     public void Every_history_comes_out_as_the_model_says() => Steps.Array[1, 60].Seeded().Sample(steps =>
     {
         using var folder = new TemporaryFolder();

@@ -17,7 +17,7 @@ public sealed class SharedRowsTests
     private static readonly Gen<(int Site, int Key, int What, int From)[]> _story =
         Gen.Select(Gen.Int[0, 2], Gen.Int[0, 2], Gen.Int[0, 5], Gen.Int[0, 2]).Array[1, 30];
 
-    [Theory]
+    [Theory, Long]
     [InlineData("newest")]
     [InlineData("record")]
     [InlineData("merge")]

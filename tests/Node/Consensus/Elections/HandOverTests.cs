@@ -59,7 +59,7 @@ public sealed class HandOverTests
         Assert.Equal((Role.Leader, term), (leader.Status.Role, leader.Status.Term));
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task A_node_that_hears_nothing_is_refused_and_writes_go_on()
     {
         await using var cluster = TestCluster.Make(3);

@@ -9,7 +9,7 @@ public sealed class LeaderReachTests
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    [Fact]
+    [Fact, Long]
     public async Task Follower_that_cannot_call_the_leader_says_so()
     {
         await using var cluster = await TestCluster.StartAsync(3, options => options with { Failover = FailoverMode.Manual });
@@ -29,7 +29,7 @@ public sealed class LeaderReachTests
         Assert.Null(cluster["n3"].Status.LeaderUnreachable);
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Leader_that_no_follower_can_call_is_replaced()
     {
         await using var cluster = await TestCluster.StartAsync(3);

@@ -115,7 +115,7 @@ public sealed class OperatorTests
         await DoneAsync(leader, "a");
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task When_only_drained_nodes_are_left_one_leads_until_another_can()
     {
         await using var cluster = await TestCluster.StartAsync(3);

@@ -11,11 +11,11 @@ public sealed class PartitionTests
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    [Fact]
+    [Fact, Long]
     public Task A_follower_that_hears_and_can_not_speak_deposes_nobody() =>
         LeaderStaysAsync((network, follower) => network.Mute(follower));
 
-    [Fact]
+    [Fact, Long]
     public Task A_follower_that_speaks_and_can_not_hear_deposes_nobody() =>
         LeaderStaysAsync((network, follower) => network.Deafen(follower));
 
@@ -23,7 +23,7 @@ public sealed class PartitionTests
     public Task A_leader_that_can_not_be_heard_is_replaced_and_steps_down() =>
         LeaderGoesAsync((network, leader) => network.Mute(leader));
 
-    [Fact]
+    [Fact, Long]
     public Task A_leader_that_can_not_hear_is_replaced_and_steps_down() =>
         LeaderGoesAsync((network, leader) => network.Deafen(leader));
 

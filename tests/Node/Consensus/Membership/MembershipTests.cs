@@ -9,7 +9,7 @@ public sealed class MembershipTests
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    [Fact]
+    [Fact, Long]
     public async Task A_cluster_grows_from_one_node_to_five_and_shrinks_to_one()
     {
         await using var cluster = await TestCluster.StartAsync(1);
@@ -186,7 +186,7 @@ public sealed class MembershipTests
         }
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Changes_that_would_lose_the_quorum_are_refused_with_the_reason()
     {
         await using var cluster = await TestCluster.StartAsync(3);

@@ -13,7 +13,7 @@ public sealed class PartitionedChangeTests
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    [Fact]
+    [Fact, Long]
     public async Task The_leader_is_cut_off_while_it_adds_a_member()
     {
         await using var cluster = TestCluster.Make(3);
@@ -42,7 +42,7 @@ public sealed class PartitionedChangeTests
         Assert.All(cluster.Nodes, node => Assert.Equal(4, node.Status.Members.Length));
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task The_leader_is_cut_off_while_it_removes_a_member()
     {
         await using var cluster = TestCluster.Make(5);
@@ -69,7 +69,7 @@ public sealed class PartitionedChangeTests
         Assert.NotEqual(old.Status.Self.Id, next.Status.Self.Id);
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Added_member_that_is_cut_off_does_not_count_until_it_is_back()
     {
         await using var cluster = TestCluster.Make(3);

@@ -17,7 +17,7 @@ public sealed class StateVersionTests
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    [Fact]
+    [Fact, Long]
     public async Task No_newer_entry_is_proposed_until_every_member_can_apply_it()
     {
         await using var cluster = TestCluster.Make(3);
@@ -42,7 +42,7 @@ public sealed class StateVersionTests
         Assert.Equal(2, cluster["n2"].Status.StateVersion);
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task A_node_can_go_back_before_and_is_told_so_afterwards()
     {
         await using var cluster = TestCluster.Make(3);
@@ -66,7 +66,7 @@ public sealed class StateVersionTests
         await DoneAsync(cluster, OfFormat2);
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task A_member_that_never_came_up_holds_it_back_until_it_is_removed()
     {
         await using var cluster = TestCluster.Make(1);
@@ -103,7 +103,7 @@ public sealed class StateVersionTests
         Assert.Contains("n1 speaks protocol 4, and n3 protocol 5", refused.Message, StringComparison.Ordinal);
     }
 
-    [Theory]
+    [Theory, Long]
     [InlineData(EntryCodec.Format)]
     [InlineData(4)]
     [InlineData(2)]
@@ -124,7 +124,7 @@ public sealed class StateVersionTests
         Assert.Equal(late, (await cluster.LeaderAsync(Cancellation)).Status.StateVersion);
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Late_member_does_not_close_the_way_back_to_the_first_release()
     {
         static ConsensusOptions Upgraded(ConsensusOptions options) => Beginning(options) with { BegunWith = 5 };

@@ -11,7 +11,7 @@ public sealed class SimulationTests
     /// <summary>A run of real cores mostly waits.</summary>
     private const int RunsAtOnce = 8;
 
-    [Fact]
+    [Fact, Long]
     public async Task Election_rules_keep_one_history_and_make_progress()
     {
         foreach (var seed in Seeds(3000))
@@ -29,7 +29,7 @@ public sealed class SimulationTests
         }
     }
 
-    [Fact]
+    [Fact, Long]
     public Task Real_cores_keep_one_history_and_make_progress() => Parallel.ForEachAsync(
         Seeds(48),
         new ParallelOptions

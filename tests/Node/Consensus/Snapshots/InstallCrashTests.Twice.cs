@@ -9,7 +9,7 @@ public sealed partial class InstallCrashTests
     private static readonly (Survival Survival, int Seed)[] _afterTwo =
         [(Survival.Nothing, 0), (Survival.Everything, 0), (Survival.Any, 3)];
 
-    [Fact]
+    [Fact, Long]
     public async Task Kill_then_power_loss_in_an_installation_leaves_old_or_new_rows()
     {
         await TwiceAsync(
@@ -18,7 +18,7 @@ public sealed partial class InstallCrashTests
             CheckAsync);
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Kill_then_power_loss_in_a_rebuild_never_mixes_two_logs()
     {
         await TwiceAsync(

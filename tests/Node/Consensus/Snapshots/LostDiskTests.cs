@@ -64,7 +64,7 @@ public sealed class LostDiskTests : IDisposable
             await next.ProposeAsync(TestCluster.Put("a", "2"), Durability.Quorum, Cancellation)).Outcome.Revision);
     }
 
-    [Theory]
+    [Theory, Long]
     [InlineData(false, "log")]
     [InlineData(true, "log")]
     [InlineData(false, "log", "store")]

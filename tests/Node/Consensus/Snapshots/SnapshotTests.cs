@@ -113,7 +113,7 @@ public sealed class SnapshotTests
         await leader.WaitForRevisionAsync(revision + 1, Cancellation);
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task A_transfer_that_broke_off_goes_on_where_it_was()
     {
         await using var cluster = await TestCluster.StartAsync(3, options => Often(options) with { SnapshotBytesPerSecond = 512 << 10, SnapshotBytesAtOnce = 0 });
@@ -165,7 +165,7 @@ public sealed class SnapshotTests
         await AssertEqualAsync(cluster, revision);
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task A_node_that_is_being_rebuilt_gives_no_vote()
     {
         await using var cluster = await TestCluster.StartAsync(3);

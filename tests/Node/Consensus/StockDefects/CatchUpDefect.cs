@@ -20,7 +20,7 @@ public sealed class CatchUpDefect
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    [Fact]
+    [Fact, Long]
     public async Task Defect_6_A_follower_catches_up_over_connections_that_break() =>
         Assert.True(await CatchesUpAsync(proxy => Task.FromResult<ICluster>(new Ours(proxy))));
 

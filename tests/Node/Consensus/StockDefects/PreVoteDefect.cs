@@ -13,7 +13,7 @@ public sealed class PreVoteDefect
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    [Theory]
+    [Theory, Long]
     [InlineData(2, FailoverMode.Automatic)]
     [InlineData(100_000, FailoverMode.Automatic)]
     [InlineData(100_000, FailoverMode.Manual)]

@@ -10,7 +10,7 @@ namespace RaftCluster.Tests.Node.Etcd.Reference;
 /// </summary>
 public sealed class ReferenceTests
 {
-    [Fact]
+    [Fact, Long]
     public async Task A_node_answers_random_requests_as_etcd_does()
     {
         await using var etcd = await RealEtcd.StartAsync("/opt/etcd35/usr/bin", data: null, "--unsafe-no-fsync");

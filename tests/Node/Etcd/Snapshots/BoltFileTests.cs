@@ -6,7 +6,7 @@ namespace RaftCluster.Tests.Node.Etcd.Snapshots;
 
 public sealed class BoltFileTests
 {
-    [Fact]
+    [Fact, Long]
     public void Every_row_is_found_in_its_bucket_whatever_its_size() => Gen
         .Select(Gen.Frequency((8, Gen.Int[0, 300]), (1, Gen.Int[0, 20_000])).Array[0, 2_000], Gen.Int[0, 3])
         .Seeded().Sample((lengths, few) =>
