@@ -85,8 +85,9 @@ public sealed class BoundedWorkTests
     }
 
     [Theory]
-    [InlineData("{'then':[{'op':'put','key':'a','value':'v'},{'op':'get','key':'KEY'}]}")]
-    [InlineData("{'if':[{'key':'KEY','exists':true}],'then':[{'op':'put','key':'a','value':'v'}]}")]
+    [InlineData("/v1/txn {'then':[{'op':'put','key':'a','value':'v'},{'op':'get','key':'KEY'}]}")]
+    [InlineData("/v1/txn {'if':[{'key':'KEY','exists':true}],'then':[{'op':'put','key':'a','value':'v'}]}")]
+    [InlineData("/v3/kv/put {'key':'BASE64','ignore_value':true}")]
     public async Task Short_write_that_reads_a_long_row_waits_for_a_turn(string body)
     {
         await using var node = await StartAsync();
@@ -98,13 +99,16 @@ public sealed class BoundedWorkTests
         var holding = services.WriteTurns.RunAsync(
             new OwnRequest(services), 16 << 20, () => release.Task, () => false, deadline);
 
-        var reading = node.DoAsync($"POST /v1/txn {body.Replace("KEY", "long", StringComparison.Ordinal)}");
+        var reading = node.DoAsync(For("long"));
 
         await Eventually.HoldsAsync("it waits", () => services.WriteTurns.Waiting == 1);
-        await node.DoAsync($"POST /v1/txn {body.Replace("KEY", "short", StringComparison.Ordinal)}");
+        await node.DoAsync(For("short"));
         release.SetResult(true);
         await holding;
         await reading;
+
+        string For(string key) => $"POST {body}".Replace("KEY", key, StringComparison.Ordinal)
+            .Replace("BASE64", ByteString.CopyFromUtf8(key).ToBase64(), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -38,7 +38,11 @@ internal sealed class KeyValueService(
         }
 
         var operation = new RequestOp { RequestPut = request };
-        var (outcome, refusal) = await proposals.ProposeAsync(Encode(operation), call);
+        var transaction = PlanOf(operation);
+
+        // One row is never too much work, but a long one that is kept or returned must take a turn.
+        _ = await WorkForWrites.CheckAsync(call, [transaction], call.Deadline);
+        var (outcome, refusal) = await proposals.ProposeAsync(EntryCodec.EncodeTransaction(transaction), call);
         if (outcome is Outcome.Transacted done)
         {
             return Reply.Of(TransactionAnswer.Show(request, done.Results.AsSpan(), headers.At(done.Revision)));
@@ -72,7 +76,8 @@ internal sealed class KeyValueService(
 
         // The state machine stops at 4 MiB of previous values, so this never removes much.
         var operation = new RequestOp { RequestDeleteRange = request };
-        var (outcome, refusal) = await proposals.ProposeToAnyLeaderAsync(Encode(operation), call, removesMany: isRange);
+        var (outcome, refusal) = await proposals.ProposeToAnyLeaderAsync(
+            EntryCodec.EncodeTransaction(PlanOf(operation)), call, removesMany: isRange);
         if (outcome is Outcome.Transacted done)
         {
             return Reply.Of(TransactionAnswer.Show(request, done.Results.AsSpan(), headers.At(done.Revision)));
@@ -122,9 +127,8 @@ internal sealed class KeyValueService(
         ? EtcdStatus.Unsupported($"raftcluster: a key has at most {FieldLimits.MaximumKeyLength} bytes until all members run this version: 'raftctl status' shows them")
         : refusal;
 
-    private static byte[] Encode(RequestOp operation) =>
-        EntryCodec.EncodeTransaction(
-            new Transaction([], [], new TransactionPlan([operation], withReads: true).Operations, []));
+    private static Transaction PlanOf(RequestOp operation) =>
+        new Transaction([], [], new TransactionPlan([operation], withReads: true).Operations, []);
 
     /// <summary>Removes a range as the HTTP API does.</summary>
     private async ValueTask<Reply> RemoveAsync(EtcdCall call, DeleteRangeRequest request)
