@@ -163,9 +163,21 @@ internal sealed class MemoryForWrites
         }
     }
 
-    /// <summary>The cheap questions come first, since every write passes here.</summary>
-    private Problem? RefuseTtl(RequestContext request, ReadOnlySpan<byte> transaction) =>
-        !Growth.IsPlain(transaction) && RefuseLease(request) is { } full && Growth.PutsWithTtl(transaction)
-            ? full
-            : null;
+    private Problem? RefuseTtl(RequestContext request, ReadOnlySpan<byte> transaction)
+    {
+        // The cheap questions come first, since every write passes here.
+        if (Growth.IsPlain(transaction) || RefuseLease(request) is not { } full)
+        {
+            return null;
+        }
+
+        // A client that lives by writing its row again must go on. That ends the row's lease, unless other rows are on
+        // it too: so it has a limit of its own.
+        using var rows = request.Node.Store.Read();
+        var mayRenew = rows.SizeOf(SystemTables.Leases).Rows <= MostLeases + (MostLeases / 4);
+        return Growth.PutsWithTtl(transaction).All(put => mayRenew && HasLease(put)) ? null : full;
+
+        bool HasLease(Operation.Put put) =>
+            !put.KeyIsRevision && rows.Get(put.Table, put.Key.Span, rows.Position.Revision) is { Lease: > 0 };
+    }
 }

@@ -22,11 +22,11 @@ public static class Growth
             operation is Operation.MergeChanges { Changes.IsEmpty: false } or Operation.Upload
             || !SystemTables.IsSystem(operation.Table));
 
-    /// <summary>Whether a transaction may put a row with a time to live, which makes a lease.</summary>
+    /// <summary>The puts of a transaction that have a time to live, and so make a lease.</summary>
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
-    public static bool PutsWithTtl(ReadOnlySpan<byte> transaction) =>
-        OperationsOf(EntryReader.ReadAlone(transaction))
-            .Any(static operation => operation is Operation.Put { Lease.TtlMs: > 0 });
+    public static IEnumerable<Operation.Put> PutsWithTtl(ReadOnlySpan<byte> transaction) =>
+        OperationsOf(EntryReader.ReadAlone(transaction)).OfType<Operation.Put>()
+            .Where(static put => put.Lease.TtlMs > 0);
 
     /// <summary>Whether a transaction is a single put or delete, without a lease. This decodes nothing else.</summary>
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>

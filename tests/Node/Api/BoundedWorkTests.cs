@@ -214,6 +214,9 @@ public sealed class BoundedWorkTests
 
         await node.DoAsync("POST /v3/lease/revoke {'ID':77}");
         await node.DoAsync(request);
+
+        // The row can be written again, though its own lease fills the memory.
+        await node.DoAsync(request);
     }
 
     [Fact]
