@@ -29,28 +29,36 @@ internal sealed class AbandonedLeases(IProposer consensus, TimeProvider time)
             if (isFirst)
             {
                 var earlier = _last;
-                _last = BackgroundTasks.RunJobAsync("end of abandoned leases", () => ProposeAfterAsync(earlier));
+                var batch = _next;
+                _last = BackgroundTasks.RunJobAsync(
+                    "end of abandoned leases", () => ProposeAfterAsync(earlier, batch), () => Close(batch));
             }
 
             return _last;
         }
     }
 
-    private async Task ProposeAfterAsync(Task earlier)
+    private async Task ProposeAfterAsync(Task earlier, List<long> leases)
     {
         await earlier.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
-        List<long> leases;
-        lock (_gate)
-        {
-            leases = _next;
-            _next = [];
-        }
-
+        Close(leases);
         using var expiry = new CancellationTokenSource(_timeLimit, time);
         foreach (var some in leases.Chunk(MostAtOnce))
         {
             var end = EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([.. some], Term: 0)));
             await consensus.ProposeAsync(end, Durability.Quorum, expiry.Token).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Later leases begin a new batch, also after the job of this one has failed.</summary>
+    private void Close(List<long> batch)
+    {
+        lock (_gate)
+        {
+            if (_next == batch)
+            {
+                _next = [];
+            }
         }
     }
 }

@@ -98,7 +98,9 @@ public sealed partial class EveryTaskTests
         Assert.IsType<LockExit.Left>(await exits.LeaveAsync("l", "waiter", Cancellation));
 
         var lease = await node.GrantLeaseAsync();
-        foreach (var owner in new[] { "first", "second" })
+
+        // The job of the first one fails, and then the proposal of the second.
+        foreach (var owner in new[] { "first", "second", "third" })
         {
             using (var visit = visits.Enter("l", owner))
             {
