@@ -6,7 +6,7 @@ namespace RaftCluster.Tests.Simulation;
 /// <summary>Changes the members, their weights and the tables' <c>n</c>, whatever faults there are.</summary>
 internal sealed class Operators(SimulatedCluster cluster, World world)
 {
-    private static readonly TimeSpan _patience = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(15);
 
     /// <summary>Makes one change after the other, for ever.</summary>
     public Task RunAsync() => RunAsync(
@@ -100,7 +100,7 @@ internal sealed class Operators(SimulatedCluster cluster, World world)
     private async Task RepeatAsync(string what, Func<Task<bool>> attempt)
     {
         world.Note($"an operator asks to {what}");
-        var deadline = world.Now + _patience;
+        var deadline = world.Now + _timeout;
         while (!await attempt() && world.Now < deadline && !cluster.IsQuiet)
         {
             await world.DelayAsync(20, 300);

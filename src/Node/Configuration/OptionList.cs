@@ -35,16 +35,19 @@ internal static class OptionList
         new("site-tokens", "FILE", "the tokens that these others want to be shown: lines of a site's name and its token"),
         new("site-ca", "FILE", "the CAs that sign the certificates of other sites (default: those of --tls-ca and of the system)"),
         new("site-backlog", "TIME", "how long history is kept for a site that is away; later it catches up by comparing the tables (default 7d)"),
-        new("tls-cert", "FILE", "this node's certificate (PEM); both ports then speak TLS, and --http begins with https: docs/operate/security.md"),
+        new("tls-cert", "FILE", "this node's certificate (PEM); both ports then speak TLS, and --http begins with "
+            + "https: docs/operate/security.md"),
         new("tls-key", "FILE", "its private key (PEM)"),
         new("tls-ca", "FILE", "the CAs that sign the nodes' certificates (PEM)"),
         new("tls-name", "NAME", "a DNS name that every node's certificate has; needed if these CAs also sign certificates for others"),
-        new("tls-optional", null, "both ports also take connections without TLS, while a cluster is switched to TLS node by node: docs/operate/security.md"),
+        new("tls-optional", null, "both ports also take connections without TLS, while a cluster is switched to "
+            + "TLS node by node: docs/operate/security.md"),
         new("tls-client-ca", "FILE", "the CAs that sign clients' certificates (PEM); a client that shows one is the token with its common name"),
         new("tls-client-required", null, "clients without such a certificate can't connect; the others may do everything, unless they are asked for tokens, too"),
         new("admin-token-file", "FILE", "ask every client for a token; the tokens in this file, one a line, may do everything"),
         new("insecure", null, "listen on addresses other than loopback without TLS or without tokens"),
-        new("election-timeout", "TIME", "how long the leader may be silent before another node stands for election: docs/operate/failover.md (default 600ms)"),
+        new("election-timeout", "TIME", "how long the leader may be silent before another node stands for "
+            + "election: docs/operate/failover.md (default 600ms)"),
         new("heartbeat-interval", "TIME", "how often an idle leader sends a heartbeat (default 100ms)"),
         new("failover", "MODE", "automatic, or manual: a node stands only when 'raftctl failover' or a leader tells it to (default automatic)"),
         new("state-version", "NUMBER",

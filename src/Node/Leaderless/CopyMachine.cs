@@ -5,8 +5,8 @@ using RaftCluster.StateMachine.Storage.Copies;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// What a replica takes from its machine, beside the cluster's clock. A simulation replaces all of it, so that a seed
-/// repeats a run.
+/// A replica gets its writer thread, its log and its random ids from here. A simulation replaces them, so that the same
+/// seed gives the same run.
 /// </summary>
 internal sealed record CopyMachine
 {

@@ -3,8 +3,8 @@ using RaftCluster.Node.Subscriptions;
 namespace RaftCluster.Node.Metrics;
 
 /// <summary>
-/// Every metric of a node: its name, what it means, what parts it, and into how many parts at most. docs/reference/metrics.md is held equal to
-/// this file, and so is what a node answers.
+/// Every metric of a node: its name, what it means, what parts it, and into how many parts at most.
+/// docs/reference/metrics.md is held equal to this file, and so is what a node answers.
 /// </summary>
 internal static class Series
 {

@@ -150,7 +150,9 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         }
 
 #if CHAOS
-        page = Mutant.Is(SiteMutants.IgnorePosition) && _failures > 0 ? new SitePage(head with { Next = head.Revision + 1 }, default) : page;
+        page = Mutant.Is(SiteMutants.IgnorePosition) && _failures > 0
+            ? new SitePage(head with { Next = head.Revision + 1 }, default)
+            : page;
 #endif
         var count = await FollowAsync(own, site, page, body, followed, stop);
         foreach (var table in followed.Where(table => table.Told.Revision < head.Next))

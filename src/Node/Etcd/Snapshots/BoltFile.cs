@@ -13,8 +13,8 @@ internal readonly record struct BoltRow(ReadOnlyMemory<byte> Key, ReadOnlyMemory
 internal sealed record BoltBucket(string Name, IEnumerable<BoltRow> Rows);
 
 /// <summary>
-/// A database file of bbolt, which is what etcd keeps its data in (docs/internals/formats/etcd-snapshot.md). It is written from its beginning to its
-/// end. The beginning says where the end is, so all of it is laid out once before.
+/// A database file of bbolt, which is what etcd keeps its data in (docs/internals/formats/etcd-snapshot.md). It is
+/// written from its beginning to its end. The beginning says where the end is, so all of it is laid out once before.
 /// </summary>
 internal sealed class BoltFile
 {

@@ -56,6 +56,12 @@ internal static class NodeSpec
             "Answered whatever the state of the cluster is. As OpenMetrics, with "
             + "exemplars, when the request accepts application/openmetrics-text.",
         Parameters = RequestHeaders.OfNode,
-        Responses = [new(200, "The metrics, as docs/reference/metrics.md lists them.", Body.Of(Text, "text/plain", "application/openmetrics-text"))],
+        Responses =
+        [
+            new(
+                200,
+                "The metrics, as docs/reference/metrics.md lists them.",
+                Body.Of(Text, "text/plain", "application/openmetrics-text")),
+        ],
     };
 }
