@@ -17,6 +17,10 @@ internal sealed class DescribedAttribute(string? text = null) : Attribute
 
     public bool IsUrl { get; set; }
 
+    public bool IsDuration { get; set; }
+
+    public bool IsTimestamp { get; set; }
+
     public int HexDigits { get; set; }
 
     /// <summary>The least value of a number; negative for no bound.</summary>

@@ -18,8 +18,7 @@ namespace RaftCluster.Node.Tables;
 /// </summary>
 internal static class DefinitionReader
 {
-    private static readonly string[] _members = ["name", "columns", "key", "maxRows", "maxBytes", "leaderless", "sites", "conflicts", "home"];
-    private static readonly string[] _columnMembers = ["name", "type", "nullable", "default", "merge"];
+    private static readonly string[] _notForKv = ["columns", "key", "leaderless", "sites", "conflicts", "home"];
 
     /// <summary>Reads what a caller sent, which is strict JSON already.</summary>
     /// <param name="table">The table's name, which the definition may repeat.</param>
@@ -28,55 +27,40 @@ internal static class DefinitionReader
     /// <returns>What is wrong with it; null when nothing is.</returns>
     public static Fault? Read(string table, JsonElement json, out TableDefinition definition)
     {
-        definition = TableDefinition.Free;
-        if (json.ValueKind != JsonValueKind.Object)
+        var reader = new ObjectReader(json, inTextOrder: true);
+        foreach (var name in _notForKv.Where(name => table == TableNames.KeyValue && reader.Has(name)))
         {
-            return new Fault("", "is a JSON object: {\"columns\":[…]}");
+            reader.Fail(
+                name,
+                "can't be defined for kv, whose rows are bytes of any kind under any keys: "
+                + "only maxRows and maxBytes can");
         }
 
-        ImmutableArray<Column> columns = default;
-        var key = TableKey.Given;
-        long? maxRows = null, maxBytes = null;
-        LeaderlessSettings? leaderless = null;
-        ImmutableArray<string> sites = [];
-        ConflictRule? conflicts = null;
-        ImmutableArray<TableHome> homes = [];
-        foreach (var member in json.EnumerateObject())
+        if (reader.Has("history"))
         {
-            var value = member.Value;
-            var fault = member.Name switch
-            {
-                "columns" or "key" or "leaderless" or "sites" or "conflicts" or "home" when table == TableNames.KeyValue => new Fault(
-                    "", "can't be defined for kv, whose rows are bytes of any kind under any keys: only maxRows and maxBytes can"),
-                "columns" => ReadColumns(value, out columns),
-                "key" => ReadKey(value, out key),
-                "maxRows" => ReadMost(value, out maxRows),
-                "maxBytes" => ReadMost(value, out maxBytes),
-                "leaderless" => LeaderlessDefinition.Read(value, out leaderless),
-                "sites" => SitesDefinition.Read(value, out sites),
-                "conflicts" => LeaderlessDefinition.Read(value, out conflicts),
-                "home" => HomeDefinition.Read(value, out homes),
-                "history" => new Fault("", "can't be stated for one table: a node's --keep-history is for all", FaultKind.NotSupported),
-                "name" when value.ValueKind == JsonValueKind.String && value.ValueEquals(table) => null,
-                "name" => new Fault("", $"is not the name in the path, '{table}'"),
-                _ => new Fault("", $"is no part of a definition{NearestName.Hint(member.Name, _members)}"),
-            };
-            if (fault is not null)
-            {
-                return fault.In(Places.Member("", member.Name));
-            }
+            const string Detail = "can't be stated for one table: a node's --keep-history is for all";
+            reader.Fail("history", new Fault("history", Detail, FaultKind.NotSupported));
         }
 
-        definition = new TableDefinition(columns, key)
+        if (reader.Text("name") is { } stated && stated != table)
         {
-            MaxRows = maxRows,
-            MaxBytes = maxBytes,
-            Leaderless = leaderless,
-            Sites = sites,
+            reader.Fail("name", $"is not the name in the path, '{table}'");
+        }
+
+        var conflicts = reader.Parse<ConflictRule?>("conflicts", LeaderlessDefinition.Read, null);
+        var columns = reader.Parse<ImmutableArray<Column>>("columns", ReadColumns, default);
+        definition = new TableDefinition(columns, reader.Parse("key", ReadKey, TableKey.Given))
+        {
+            MaxRows = reader.Parse<long?>("maxRows", ReadMost, null),
+            MaxBytes = reader.Parse<long?>("maxBytes", ReadMost, null),
+            Leaderless = reader.Parse<LeaderlessSettings?>("leaderless", LeaderlessDefinition.Read, null),
+            Sites = reader.Parse<ImmutableArray<string>>("sites", SitesDefinition.Read, []),
             Conflicts = conflicts ?? ConflictRule.Newest,
-            Homes = homes,
+            Homes = reader.Parse<ImmutableArray<TableHome>>("home", HomeDefinition.Read, []),
         };
-        return SitesDefinition.Check(definition) ?? HomeDefinition.Check(definition) ?? MergeDefinition.Check(definition) ?? LeaderlessDefinition.Check(definition, conflicts);
+        reader.End();
+        return reader.Fault ?? SitesDefinition.Check(definition) ?? HomeDefinition.Check(definition)
+            ?? MergeDefinition.Check(definition) ?? LeaderlessDefinition.Check(definition, conflicts);
     }
 
     /// <summary>Reads a default. Null is none.</summary>
@@ -127,43 +111,20 @@ internal static class DefinitionReader
 
     private static Fault? ReadColumn(JsonElement json, out Column column)
     {
-        column = new Column("", ColumnType.Any, false, null, null);
-        if (json.ValueKind != JsonValueKind.Object)
-        {
-            return new Fault("", "is a JSON object: {\"name\":\"age\",\"type\":\"number\"}");
-        }
-
-        string? name = null;
-        ColumnType? type = null;
-        var nullable = false;
-        ColumnDefault? settled = null;
-        var merge = ColumnRule.Newest;
-        foreach (var member in json.EnumerateObject())
-        {
-            var fault = member.Name switch
-            {
-                "name" => ReadName(member.Value, out name),
-                "type" => ReadType(member.Value, out type),
-                "nullable" => ReadSwitch(member.Value, out nullable),
-                "default" => null,
-                "merge" => MergeDefinition.Read(member.Value, out merge),
-                _ => new Fault("", $"is no part of a column{NearestName.Hint(member.Name, _columnMembers)}"),
-            };
-            if (fault is not null)
-            {
-                return fault.In(Places.Member("", member.Name));
-            }
-
-            settled = member.Name == "default" ? ReadDefault(member.Value) : settled;
-        }
-
+        var reader = new ObjectReader(json, inTextOrder: true);
+        var name = reader.Parse<string?>("name", ReadName, null);
+        var type = reader.Parse<ColumnType?>("type", ReadType, null);
+        var nullable = reader.Switch("nullable");
+        var settled = reader.Take("default") is { } value ? ReadDefault(value) : null;
+        var merge = reader.Parse("merge", MergeDefinition.Read, ColumnRule.Newest);
+        reader.End();
         if (name is null || type is null)
         {
-            return new Fault(name is null ? "name" : "type", "is missing");
+            reader.Fail(new Fault(name is null ? "name" : "type", "is missing"));
         }
 
-        column = new Column(name, type.Value, nullable, settled, null) { Merge = merge };
-        return MergeDefinition.Check(column) ?? CheckDefault(column);
+        column = new Column(name ?? "", type ?? ColumnType.Any, nullable, settled, null) { Merge = merge };
+        return reader.Fault ?? MergeDefinition.Check(column) ?? CheckDefault(column);
     }
 
     private static Fault? CheckDefault(Column column)
@@ -202,12 +163,6 @@ internal static class DefinitionReader
         return type is not null
             ? null
             : new Fault("", $"is one of {string.Join(", ", ColumnTypes.Names)}{NearestName.Hint(text ?? "", ColumnTypes.Names)}");
-    }
-
-    private static Fault? ReadSwitch(JsonElement json, out bool on)
-    {
-        on = json.ValueKind == JsonValueKind.True;
-        return on || json.ValueKind == JsonValueKind.False ? null : new Fault("", "is true or false");
     }
 
     private static Fault? ReadMost(JsonElement json, out long? most)

@@ -36,11 +36,14 @@ internal static class ExactJson
     public static void WriteId(Utf8JsonWriter json, string name, long id)
     {
         json.WriteNumber(name, id);
-        if (id > LongestExact)
+        if (TextOf(id) is { } text)
         {
-            json.WriteString($"{name}Text", id.ToString(CultureInfo.InvariantCulture));
+            json.WriteString($"{name}Text", text);
         }
     }
+
+    /// <summary>An id as text if readers may round it; otherwise null.</summary>
+    public static string? TextOf(long id) => id > LongestExact ? id.ToString(CultureInfo.InvariantCulture) : null;
 
     /// <summary>The members that <see cref="WriteId"/> writes, where JSON is put together as text.</summary>
     public static string OfId(string name, long id) => string.Create(

@@ -14,42 +14,21 @@ namespace RaftCluster.Node.Tables;
 /// </summary>
 internal static class LeaderlessDefinition
 {
-    private static readonly string[] _members = ["n", "partitions", "w", "r", "sloppy", "ttl"];
-
     /// <summary>Reads what a caller sent as <c>leaderless</c>.</summary>
     public static Fault? Read(JsonElement json, out LeaderlessSettings? terms)
     {
-        terms = null;
-        if (json.ValueKind != JsonValueKind.Object)
+        var reader = new ObjectReader(json, inTextOrder: true);
+        var n = reader.Parse<int?>("n", PlacedDefinition.ReadCopies, null);
+        var partitions = reader.Parse("partitions", PlacedDefinition.ReadPartitions, 0);
+        var w = reader.Parse<int?>("w", ReadQuorum, null);
+        var r = reader.Parse<int?>("r", ReadQuorum, null);
+        terms = new LeaderlessSettings(w, r, reader.Switch("sloppy"), n)
         {
-            return new Fault("", "is a JSON object: {} for majorities, or {\"w\":1,\"r\":1,\"sloppy\":true}");
-        }
-
-        int? n = null, w = null, r = null;
-        var (sloppy, ttl, partitions) = (false, 0L, 0);
-        foreach (var member in json.EnumerateObject())
-        {
-            var fault = member.Name switch
-            {
-                "w" => ReadQuorum(member.Value, out w),
-                "r" => ReadQuorum(member.Value, out r),
-                "sloppy" when member.Value.ValueKind is JsonValueKind.True or JsonValueKind.False => null,
-                "sloppy" => new Fault("", "is true or false"),
-                "ttl" => ReadTtl(member.Value, out ttl),
-                "n" => PlacedDefinition.ReadCopies(member.Value, out n),
-                "partitions" => PlacedDefinition.ReadPartitions(member.Value, out partitions),
-                _ => new Fault("", $"is no part of leaderless{NearestName.Hint(member.Name, _members)}"),
-            };
-            if (fault is not null)
-            {
-                return fault.In(Places.Member("", member.Name));
-            }
-
-            sloppy |= member.Name == "sloppy" && member.Value.GetBoolean();
-        }
-
-        terms = new LeaderlessSettings(w, r, sloppy, n) { TtlMs = ttl, Partitions = partitions };
-        return null;
+            TtlMs = reader.Parse("ttl", ReadTtl, 0L),
+            Partitions = partitions,
+        };
+        reader.End();
+        return reader.Fault;
     }
 
     /// <summary>Reads what a caller sent as <c>conflicts</c>.</summary>

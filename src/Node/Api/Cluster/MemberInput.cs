@@ -1,9 +1,9 @@
 using System.Globalization;
 using System.Text.Json;
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Leaderless;
 using RaftCluster.Node.Membership;
+using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Api;
 
@@ -19,31 +19,16 @@ internal static class MemberInput
         try
         {
             using var json = JsonDocument.Parse(body);
-            if (json.RootElement.ValueKind != JsonValueKind.Object)
+            var reader = new ObjectReader(json.RootElement, inTextOrder: true);
+            var values = _fields.ToDictionary(
+                name => name, name => name == "weight" ? reader.Take(name)?.GetRawText() : reader.Text(name));
+            reader.End();
+            if (reader.Fault is { } fault)
             {
-                return Problem.Malformed("body", "the body is a JSON object");
+                return Refusals.OfInput(fault);
             }
 
-            foreach (var field in json.RootElement.EnumerateObject())
-            {
-                if (!_fields.Contains(field.Name))
-                {
-                    return Problem.Malformed(
-                        field.Name, $"'{field.Name}' is no field of a member{NearestName.Hint(field.Name, _fields)}");
-                }
-
-                var isWeight = field.Name == "weight";
-                if (!isWeight && field.Value.ValueKind != JsonValueKind.String)
-                {
-                    return Problem.Malformed(field.Name, $"{field.Name} is a string");
-                }
-
-                if (!fields.TryAdd(field.Name, isWeight ? field.Value.GetRawText() : field.Value.GetString()!))
-                {
-                    return Problem.Malformed(field.Name, $"{field.Name} is stated twice");
-                }
-            }
-
+            fields = json.RootElement.EnumerateObject().ToDictionary(field => field.Name, field => values[field.Name]!);
             return null;
         }
         catch (JsonException broken)

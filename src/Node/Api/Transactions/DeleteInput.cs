@@ -1,4 +1,5 @@
 using System.Text.Json;
+using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Api;
 

@@ -2,6 +2,8 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 using RaftCluster.Node.Http.Leaderless;
+using RaftCluster.Node.Http.Leases;
+using RaftCluster.Node.Http.Locks;
 using RaftCluster.Node.Http.Sites;
 using RaftCluster.Node.Tables;
 
@@ -20,6 +22,11 @@ namespace RaftCluster.Node.Http;
 [JsonSerializable(typeof(HoldersBody))]
 [JsonSerializable(typeof(PausedBody))]
 [JsonSerializable(typeof(LoadedBody))]
+[JsonSerializable(typeof(CompactedBody))]
+[JsonSerializable(typeof(LeaseStateBody))]
+[JsonSerializable(typeof(LeaseListBody))]
+[JsonSerializable(typeof(LockStateBody))]
+[JsonSerializable(typeof(LockListBody))]
 internal sealed partial class AnswerJson : JsonSerializerContext
 {
     /// <summary>Ends an answer with a record, whose texts are escaped as those of rows are.</summary>

@@ -43,40 +43,21 @@ internal static class LeadershipRequest
             return null;
         }
 
-        if (StrictJson.Check(body) is { Place.Length: > 0 } fault)
+        if (StrictJson.Check(body) is { } fault)
         {
             return Refusals.OfInput(fault);
         }
 
-        try
+        using var document = JsonDocument.Parse(body, StrictJson.Options);
+        var reader = new ObjectReader(document.RootElement, inTextOrder: true);
+        node = reader.Kind(name) == JsonValueKind.Null ? reader.Take(name)?.GetString() : reader.Text(name);
+        reader.End();
+        return reader.Fault switch
         {
-            using var document = JsonDocument.Parse(body);
-            if (document.RootElement.ValueKind != JsonValueKind.Object)
-            {
-                return Malformed(name);
-            }
-
-            foreach (var property in document.RootElement.EnumerateObject())
-            {
-                if (property.Name != name)
-                {
-                    return Problem.Malformed(property.Name, $"'{property.Name}' means nothing here; only '{name}' does");
-                }
-
-                if (property.Value.ValueKind is not (JsonValueKind.String or JsonValueKind.Null))
-                {
-                    return Malformed(name);
-                }
-
-                node = property.Value.GetString();
-            }
-
-            return null;
-        }
-        catch (JsonException)
-        {
-            return Malformed(name);
-        }
+            null => null,
+            { Place: var place } when place.Length == 0 || place == name => Malformed(name),
+            var unknown => Refusals.OfInput(unknown),
+        };
     }
 
     private static Problem Malformed(string name) =>

@@ -39,34 +39,18 @@ internal static class GrantLease
         grant = new Operation.GrantLease(0, null);
         if (StrictJson.Check(body) is { } fault)
         {
-            return Problem.Malformed(fault.Place.Length == 0 ? "body" : fault.Place, $"{(fault.Place.Length == 0 ? "the body" : fault.Place)} {fault.Detail}");
+            return Refusals.OfInput(fault with { Kind = FaultKind.Malformed });
         }
 
         using var json = JsonDocument.Parse(body, StrictJson.Options);
-        if (json.RootElement.ValueKind != JsonValueKind.Object)
+        var reader = new ObjectReader(json.RootElement, inTextOrder: true);
+        var ttl = reader.Text("ttl");
+        var owner = reader.Text("owner");
+        reader.End();
+        if (reader.Fault is not null || ttl is null)
         {
-            return Problem.Malformed("body", """the body is no JSON object: {"ttl":"10s"} is expected""");
-        }
-
-        (string? ttl, string? owner) = (null, null);
-        foreach (var member in json.RootElement.EnumerateObject())
-        {
-            if (member.Name is not ("ttl" or "owner"))
-            {
-                return Problem.Malformed(member.Name, $"'{member.Name}' is no member of a lease: ttl, owner");
-            }
-
-            if (member.Value.ValueKind != JsonValueKind.String)
-            {
-                return Problem.Malformed(member.Name, $"{member.Name} is a string{(member.Name == "ttl" ? ": \"10s\"" : "")}");
-            }
-
-            (ttl, owner) = member.Name == "ttl" ? (member.Value.GetString(), owner) : (ttl, member.Value.GetString());
-        }
-
-        if (ttl is null)
-        {
-            return Problem.Malformed("ttl", "ttl is missing: how long the lease lasts without a renewal");
+            return Refusals.OfInput(
+                reader.Fault ?? new Fault("ttl", "is missing: how long the lease lasts without a renewal"));
         }
 
         var problem = LeaseChecks.ReadTtl(ttl, out var milliseconds) ?? (owner is null ? null : LeaseChecks.CheckOwner(owner));

@@ -24,26 +24,6 @@ internal static class LeaseSpec
         Required("ttl", Period),
         Required("remainingMs", Long)));
 
-    private static readonly Schema _leaseState = Named("LeaseState", ObjectOf(
-        Required("id", Long),
-        CommonSpec.AsText("id"),
-        Required("ttl", Period),
-        Required("remainingMs", Long),
-        Optional("owner", Text),
-        Required("rows", ArrayOf(ObjectOf(Required("table", Text), Required("key", Text), CommonSpec.Key64))),
-        Required("locks", ArrayOf(Text)),
-        Required("more", Bool, $"Whether there are more than the {LeaseRequests.MostRows:N0} that are listed.")));
-
-    private static readonly Schema _leaseList = Named("LeaseList", ObjectOf(
-        Required("revision", Long),
-        Required("items", ArrayOf(ObjectOf(
-            Required("id", Long),
-            CommonSpec.AsText("id"),
-            Required("ttl", Period),
-            Required("remainingMs", Long),
-            Optional("owner", Text)))),
-        Optional("next", Text, "The start of the next page; absent on the last one.")));
-
     private static readonly Schema _leaseEnded = Named("LeaseEnded", ObjectOf(
         Required("revision", Long),
         Required("deleted", Exactly(true)),
@@ -72,14 +52,14 @@ internal static class LeaseSpec
                 $"Only the times of these leases: up to {LeaseListing.MostIds}, with commas between them."),
             .. RequestHeaders.OfLeader,
         ],
-            Responses = [new(200, "A page of leases.", Body.Json(_leaseList))],
+            Responses = [new(200, "A page of leases.", Body.Json(AnswerJson.Default.LeaseListBody))],
             Problems = [CommitTimeout],
         };
 
     public static EndpointSpec Get() => new("readLease", "Tells what is left of a lease and what is on it; the leader answers.")
     {
         Parameters = [_id, .. RequestHeaders.OfLeader],
-        Responses = [new(200, "The lease.", Body.Json(_leaseState)) { IsTypedForHead = true }],
+        Responses = [new(200, "The lease.", Body.Json(AnswerJson.Default.LeaseStateBody)) { IsTypedForHead = true }],
         Problems = [LeaseAbsent, CommitTimeout],
     };
 

@@ -1,6 +1,8 @@
 using System.Text;
-using System.Text.Json;
+using System.Text.Unicode;
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Http.OpenApi;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
@@ -22,37 +24,33 @@ internal static class ReadLease
     public static ValueTask ShowAsync(Call call, Result.LeaseFound found)
     {
         call.SetHeaders(StatusCodes.Status200OK, found.Revision);
-        return call.EndJsonAsync(json => Write(json, found));
-    }
-
-    private static void Write(Utf8JsonWriter json, Result.LeaseFound found)
-    {
         var (_, id, lease, remaining, rows, hasMore) = found;
-        ExactJson.WriteId(json, "id", id);
-        json.WriteString("ttl", LeasePath.Show(lease.TtlMs));
-        json.WriteNumber("remainingMs", (long)remaining.TotalMilliseconds);
-        if (lease.Owner is not null)
-        {
-            json.WriteString("owner", lease.Owner);
-        }
-
-        json.WriteStartArray("rows");
-        foreach (var row in rows.Where(row => row.Table != SystemTables.Locks))
-        {
-            json.WriteStartObject();
-            json.WriteString("table", row.Table);
-            ExactJson.WriteKey(json, row.Key.Span);
-            json.WriteEndObject();
-        }
-
-        json.WriteEndArray();
-        json.WriteStartArray("locks");
-        foreach (var row in rows.Where(row => row.Table == SystemTables.Locks))
-        {
-            json.WriteStringValue(Encoding.UTF8.GetString(row.Key.Span));
-        }
-
-        json.WriteEndArray();
-        json.WriteBoolean("more", hasMore);
+        var body = new LeaseStateBody(
+            id,
+            ExactJson.TextOf(id),
+            LeasePath.Show(lease.TtlMs),
+            (long)remaining.TotalMilliseconds,
+            lease.Owner,
+            rows.Where(row => row.Table != SystemTables.Locks).Select(LeasedRowBody.Of),
+            rows.Where(row => row.Table == SystemTables.Locks).Select(row => Encoding.UTF8.GetString(row.Key.Span)),
+            hasMore);
+        return AnswerJson.EndAsync(call, body, AnswerJson.Default.LeaseStateBody);
     }
+}
+
+[Described(Name = "LeaseState")]
+internal sealed record LeaseStateBody(
+    long Id,
+    [Described(CommonSpec.IdText)] string? IdText,
+    [Described(IsDuration = true)] string Ttl,
+    long RemainingMs,
+    string? Owner,
+    IEnumerable<LeasedRowBody> Rows,
+    IEnumerable<string> Locks,
+    [Described("Whether there are more than the 1,000 that are listed.")] bool More);
+
+internal sealed record LeasedRowBody(string Table, string Key, [Described(CommonSpec.Key64Text)] byte[]? Key64)
+{
+    public static LeasedRowBody Of(RowName row) =>
+        new(row.Table, Encoding.UTF8.GetString(row.Key.Span), Utf8.IsValid(row.Key.Span) ? null : row.Key.ToArray());
 }

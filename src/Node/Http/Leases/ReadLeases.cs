@@ -1,5 +1,7 @@
 using System.Globalization;
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Http.OpenApi;
 using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http.Leases;
@@ -44,30 +46,10 @@ internal static class ReadLeases
     public static ValueTask ShowAsync(Call call, Result.LeasesListed page)
     {
         call.SetHeaders(StatusCodes.Status200OK, page.Revision);
-        return call.EndJsonAsync(json =>
-        {
-            json.WriteNumber("revision", page.Revision);
-            json.WriteStartArray("items");
-            foreach (var lease in page.Items)
-            {
-                json.WriteStartObject();
-                ExactJson.WriteId(json, "id", lease.Id);
-                json.WriteString("ttl", LeasePath.Show(lease.TtlMs));
-                json.WriteNumber("remainingMs", lease.RemainingMs);
-                if (lease.Owner is not null)
-                {
-                    json.WriteString("owner", lease.Owner);
-                }
-
-                json.WriteEndObject();
-            }
-
-            json.WriteEndArray();
-            if (page.Next is { } next)
-            {
-                json.WriteString("next", next.ToString(CultureInfo.InvariantCulture));
-            }
-        });
+        var items = page.Items.Select(static lease => new ListedLeaseBody(
+            lease.Id, ExactJson.TextOf(lease.Id), LeasePath.Show(lease.TtlMs), lease.RemainingMs, lease.Owner));
+        var next = page.Next?.ToString(CultureInfo.InvariantCulture);
+        return AnswerJson.EndAsync(call, new(page.Revision, items, next), AnswerJson.Default.LeaseListBody);
     }
 
     /// <summary>The milliseconds that the leases of an answer's rows have left, by their ids.</summary>
@@ -82,3 +64,16 @@ internal static class ReadLeases
             (leader, some, end) =>
                 call.Api.Forwarder.AskAsync(leader, $"/v1/leases?ids={string.Join(',', some)}", end));
 }
+
+[Described(Name = "LeaseList")]
+internal sealed record LeaseListBody(
+    long Revision,
+    IEnumerable<ListedLeaseBody> Items,
+    [Described("The start of the next page; absent on the last one.")] string? Next);
+
+internal sealed record ListedLeaseBody(
+    long Id,
+    [Described(CommonSpec.IdText)] string? IdText,
+    [Described(IsDuration = true)] string Ttl,
+    long RemainingMs,
+    string? Owner);

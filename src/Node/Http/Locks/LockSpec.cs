@@ -14,8 +14,6 @@ namespace RaftCluster.Node.Http.Locks;
 /// <summary>Describes <c>/v1/locks</c>.</summary>
 internal static class LockSpec
 {
-    private static readonly Field _guards = Required("guard", ArrayOf(ObjectOf(Required("table", Text), Required("prefix", Text))));
-
     private static readonly Parameter _name =
         InPath("name", Text.AtLeast(1), $"1 to {FieldLimits.MaximumKeyLength:N0} bytes of UTF-8, read as a key is.");
 
@@ -27,31 +25,6 @@ internal static class LockSpec
         Required("ttl", Period, "How long the holding lasts without a keep-alive of its lease."),
         Required("since", Timestamp),
         Required("revision", Long)));
-
-    private static readonly Schema _lockList = Named("LockList", ObjectOf(
-        Required("revision", Long),
-        Required("items", ArrayOf(ObjectOf(
-            Required("name", Text),
-            Optional("owner", Text),
-            Optional("lease", Long),
-            Optional("since", Timestamp),
-            Required("fence", Long),
-            _guards,
-            Required("waiting", Int, "How many wait for it."))
-            .Described("owner, lease and since are absent when nobody holds it."))),
-        Optional("next", Text, "start of the next page; absent on the last one.")));
-
-    private static readonly Schema _lockState = Named("LockState", ObjectOf(
-        Required("name", Text),
-        Optional("owner", Text),
-        Optional("lease", Long),
-        Optional("since", Timestamp),
-        Required("fence", Long),
-        _guards,
-        Required("waiters", ArrayOf(ObjectOf(Required("owner", Text), Required("lease", Long), Required("since", Timestamp)))
-            .Described("In the order they are served.")),
-        Required("revision", Long))
-        .Described("owner, lease and since are absent when nobody holds it; fence is then the last one given."));
 
     private static readonly Schema _lockReleased = Named("LockReleased", ObjectOf(
         Required("revision", Long),
@@ -67,14 +40,14 @@ internal static class LockSpec
             InQuery("limit", Int.Between(1, ReadLocks.MostAtOnce).Default(ReadLocks.MostAtOnce), "How many at most."),
             .. RequestHeaders.OfReads,
         ],
-        Responses = [new(200, "A page of locks.", Body.Json(_lockList))],
+        Responses = [new(200, "A page of locks.", Body.Json(AnswerJson.Default.LockListBody))],
         Problems = [CommitTimeout],
     };
 
     public static EndpointSpec Get() => new("readLock", "Tells who holds a lock, who waits for it, and which keys it guards.")
     {
         Parameters = [_name, .. RequestHeaders.OfReads],
-        Responses = [new(200, "The lock.", Body.Json(_lockState)) { IsTypedForHead = true }],
+        Responses = [new(200, "The lock.", Body.Json(AnswerJson.Default.LockStateBody)) { IsTypedForHead = true }],
         Problems = [Absent, CommitTimeout],
     };
 

@@ -1,7 +1,7 @@
-using System.Text.Json;
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Http.Leases;
-using RaftCluster.StateMachine.Locks;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Locks;
 
@@ -19,47 +19,30 @@ internal static class ReadLock
     public static ValueTask ShowAsync(Call call, Result.LockFound found)
     {
         call.SetHeaders(StatusCodes.Status200OK, found.Revision);
-        return call.EndJsonAsync(json => Write(json, found.Name, found.Row, found.Revision));
-    }
-
-    /// <summary>Writes who holds a lock, and what it guards.</summary>
-    internal static void WriteHolding(Utf8JsonWriter json, string name, LockRow row)
-    {
-        json.WriteString("name", name);
-        if (row.Holder is { } holder)
-        {
-            json.WriteString("owner", holder.Owner);
-            json.WriteNumber("lease", holder.Lease);
-            json.WriteString("since", Instant.Show(holder.Since));
-        }
-
-        json.WriteNumber("fence", row.Fence);
-        json.WriteStartArray("guard");
-        foreach (var guard in row.Guards)
-        {
-            json.WriteStartObject();
-            json.WriteString("table", guard.Table);
-            json.WriteString("prefix", guard.Prefix);
-            json.WriteEndObject();
-        }
-
-        json.WriteEndArray();
-    }
-
-    private static void Write(Utf8JsonWriter json, string name, LockRow row, long revision)
-    {
-        WriteHolding(json, name, row);
-        json.WriteStartArray("waiters");
-        foreach (var waiter in row.Waiters)
-        {
-            json.WriteStartObject();
-            json.WriteString("owner", waiter.Owner);
-            json.WriteNumber("lease", waiter.Lease);
-            json.WriteString("since", Instant.Show(waiter.Since));
-            json.WriteEndObject();
-        }
-
-        json.WriteEndArray();
-        json.WriteNumber("revision", revision);
+        var row = found.Row;
+        var body = new LockStateBody(
+            found.Name,
+            row.Holder?.Owner,
+            row.Holder?.Lease,
+            row.Holder is { } holder ? Instant.Show(holder.Since) : null,
+            row.Fence,
+            row.Guards,
+            row.Waiters.Select(static waiter => new WaiterBody(waiter.Owner, waiter.Lease, Instant.Show(waiter.Since))),
+            found.Revision);
+        return AnswerJson.EndAsync(call, body, AnswerJson.Default.LockStateBody);
     }
 }
+
+[Described(
+    "owner, lease and since are absent when nobody holds it; fence is then the last one given.", Name = "LockState")]
+internal sealed record LockStateBody(
+    string Name,
+    string? Owner,
+    long? Lease,
+    [Described(IsTimestamp = true)] string? Since,
+    long Fence,
+    IEnumerable<Guard> Guard,
+    [Described("In the order they are served.")] IEnumerable<WaiterBody> Waiters,
+    long Revision);
+
+internal sealed record WaiterBody(string Owner, long Lease, [Described(IsTimestamp = true)] string Since);

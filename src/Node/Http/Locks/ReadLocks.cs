@@ -1,5 +1,7 @@
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Http.Leases;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Locks;
 
@@ -27,23 +29,30 @@ internal static class ReadLocks
     public static ValueTask ShowAsync(Call call, Result.LocksListed page)
     {
         call.SetHeaders(StatusCodes.Status200OK, page.Revision);
-        return call.EndJsonAsync(json =>
-        {
-            json.WriteNumber("revision", page.Revision);
-            json.WriteStartArray("items");
-            foreach (var (name, row, waiting) in page.Items)
-            {
-                json.WriteStartObject();
-                ReadLock.WriteHolding(json, name, row);
-                json.WriteNumber("waiting", waiting);
-                json.WriteEndObject();
-            }
-
-            json.WriteEndArray();
-            if (page.Next is not null)
-            {
-                json.WriteString("next", page.Next);
-            }
-        });
+        var items = page.Items.Select(static item => new ListedLockBody(
+            item.Name,
+            item.Row.Holder?.Owner,
+            item.Row.Holder?.Lease,
+            item.Row.Holder is { } holder ? Instant.Show(holder.Since) : null,
+            item.Row.Fence,
+            item.Row.Guards,
+            item.Waiting));
+        return AnswerJson.EndAsync(call, new(page.Revision, items, page.Next), AnswerJson.Default.LockListBody);
     }
 }
+
+[Described(Name = "LockList")]
+internal sealed record LockListBody(
+    long Revision,
+    IEnumerable<ListedLockBody> Items,
+    [Described("start of the next page; absent on the last one.")] string? Next);
+
+[Described("owner, lease and since are absent when nobody holds it.")]
+internal sealed record ListedLockBody(
+    string Name,
+    string? Owner,
+    long? Lease,
+    [Described(IsTimestamp = true)] string? Since,
+    long Fence,
+    IEnumerable<Guard> Guard,
+    [Described("How many wait for it.")] int Waiting);

@@ -11,6 +11,13 @@ namespace RaftCluster.Node.Http.OpenApi;
 /// <summary>Describes the parameters, bodies and answers that several resources share.</summary>
 internal static class CommonSpec
 {
+    public const string Key64Text =
+        "The key as base64 when it is no UTF-8: only kv has such rows. key has U+FFFD for what is no text then.";
+
+    public const string IdText = $"The same as text, beside id, {WhenRounded}";
+
+    private const string WhenRounded = "when it is above 2^53, which JavaScript rounds.";
+
     public static readonly string TtlRange = $"{Duration.Format(LeaseChecks.ShortestTtl)} to {Duration.Format(LeaseChecks.LongestTtl)}";
 
     public static readonly Parameter TableName = InPath(
@@ -32,8 +39,7 @@ internal static class CommonSpec
         "Of a table without a leader: how many copies the client counts on. Any other number than that of the voters is refused.")
         .SharedAs("N");
 
-    public static readonly Field Key64 = Optional(
-        "key64", Base64, "The key as base64 when it is no UTF-8: only kv has such rows. key has U+FFFD for what is no text then.");
+    public static readonly Field Key64 = Optional("key64", Base64, Key64Text);
 
     public static readonly Field Created = Optional("created", Long, "Of a table without a leader: the revision that made the row.");
 
@@ -75,5 +81,5 @@ internal static class CommonSpec
 
     /// <summary>The member that repeats a large id as text.</summary>
     public static Field AsText(string name) =>
-        Optional($"{name}Text", Text, $"The same as text, beside {name}, when it is above 2^53, which JavaScript rounds.");
+        Optional($"{name}Text", Text, $"The same as text, beside {name}, {WhenRounded}");
 }

@@ -24,6 +24,7 @@ internal static class TypeSchema
         [typeof(double)] = Number,
         [typeof(decimal)] = Number,
         [typeof(string)] = Text,
+        [typeof(byte[])] = Base64,
         [typeof(DateTime)] = Timestamp,
         [typeof(DateTimeOffset)] = Timestamp,
     };
@@ -55,6 +56,8 @@ internal static class TypeSchema
             { Words: { } words } => WordsOf(words),
             { Values: { } values } => Words(values),
             { IsUrl: true } => Url,
+            { IsDuration: true } => Period,
+            { IsTimestamp: true } => Timestamp,
             { HexDigits: > 0 } => Hex(stated.HexDigits),
             { Least: >= 0 } => plain.AtLeast(stated.Least),
             _ => plain,

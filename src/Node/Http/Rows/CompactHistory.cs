@@ -1,6 +1,7 @@
 using System.Text.Json;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http;
 
@@ -41,17 +42,9 @@ internal static class CompactHistory
     public static ValueTask ShowAsync(Call call, Result.Compacted compacted)
     {
         call.SetHeaders(StatusCodes.Status200OK, compacted.Revision);
-        return call.EndJsonAsync(json =>
-        {
-            json.WriteNumber("revision", compacted.Revision);
-            json.WriteNumber("oldestRevision", compacted.OldestRevision);
-            if (compacted.HeldBy.Count > 0)
-            {
-                json.WriteStartArray("heldBy");
-                compacted.HeldBy.ToList().ForEach(json.WriteStringValue);
-                json.WriteEndArray();
-            }
-        });
+        var heldBy = compacted.HeldBy.Count > 0 ? compacted.HeldBy : null;
+        return AnswerJson.EndAsync(
+            call, new(compacted.Revision, compacted.OldestRevision, heldBy), AnswerJson.Default.CompactedBody);
     }
 
     private static Problem? Refuse(RequestOptions options) => options.Condition is { } header
@@ -61,51 +54,26 @@ internal static class CompactHistory
     private static Problem? Read(
         JsonElement json, out long revision, out TimeSpan? age, out bool raises, out bool isForced)
     {
-        (revision, age, raises, isForced) = (0, null, false, false);
-        if (json.ValueKind != JsonValueKind.Object)
-        {
-            return Problem.Malformed("body", """the body is no JSON object: {"revision":41} is expected""");
-        }
+        var reader = new ObjectReader(json, inTextOrder: true);
+        revision = reader.Whole(Member, 1, long.MaxValue) ?? 0;
+        age = reader.Parse<TimeSpan?>(Age, ReadAge, null);
+        raises = reader.Switch(Raise);
+        isForced = reader.Switch(Force);
+        reader.End();
+        return reader.Fault is { } fault ? Refusals.OfInput(fault) : HistoryCompaction.Check(revision, age, raises);
+    }
 
-        foreach (var member in json.EnumerateObject())
-        {
-            if (member.Name == Age)
-            {
-                if (member.Value.ValueKind != JsonValueKind.String || !Duration.TryParse(member.Value.GetString(), out var old))
-                {
-                    return Problem.Malformed(Age, $"{Age} is a text with a time: {Duration.Form}");
-                }
-
-                age = old;
-                continue;
-            }
-
-            if (member.Name is Raise or Force)
-            {
-                if (member.Value.ValueKind is not (JsonValueKind.True or JsonValueKind.False))
-                {
-                    return Problem.Malformed(member.Name, $"{member.Name} is true or false");
-                }
-
-                raises |= member.Name == Raise && member.Value.GetBoolean();
-                isForced |= member.Name == Force && member.Value.GetBoolean();
-                continue;
-            }
-
-            if (member.Name != Member)
-            {
-                return Problem.Malformed(
-                    member.Name,
-                    $"'{member.Name}' means nothing here; only '{Member}', '{Age}', '{Raise}' and '{Force}' do");
-            }
-
-            revision = WholeNumber.Of(member.Value) ?? 0;
-            if (revision < 1)
-            {
-                return Problem.Malformed(Member, "revision is a whole number from 1");
-            }
-        }
-
-        return HistoryCompaction.Check(revision, age, raises);
+    private static Fault? ReadAge(JsonElement json, out TimeSpan? age)
+    {
+        age = json.ValueKind == JsonValueKind.String && Duration.TryParse(json.GetString(), out var time) ? time : null;
+        return age is null ? new Fault("", $"is a text with a time: {Duration.Form}") : null;
     }
 }
+
+internal sealed record CompactedBody(
+    long Revision,
+    [Described(
+        "The oldest revision that can be read: the one asked for, or a later one if history was dropped further "
+        + "before.")]
+    long OldestRevision,
+    [Described("The subscriptions that still need older history: it stopped there.")] IReadOnlyList<string>? HeldBy);

@@ -8,14 +8,6 @@ namespace RaftCluster.Node.Http;
 /// <summary>Describes compaction and backups.</summary>
 internal static class HistorySpec
 {
-    private static readonly Schema _compacted = ObjectOf(
-        Required("revision", Long),
-        Required(
-            "oldestRevision", Long,
-            "The oldest revision that can be read: the one asked for, or a later one if history was dropped further "
-            + "before."),
-        Optional("heldBy", ArrayOf(Text), "The subscriptions that still need older history: it stopped there."));
-
     public static EndpointSpec Compact() => new("compact", "Drops history below a revision, on every node.")
     {
         Description = "Never current rows.",
@@ -37,7 +29,8 @@ internal static class HistorySpec
             .Closed().Between(1, 3)),
         Responses =
         [
-            new(200, "Older revisions can no longer be read, and are removed in the background.", Body.Json(_compacted), ResponseHeaders.Replayed),
+            new(200, "Older revisions can no longer be read, and are removed in the background.",
+                Body.Json(AnswerJson.Default.CompactedBody), ResponseHeaders.Replayed),
             CommonSpec.Accepted,
         ],
         Problems = [Conflict],

@@ -47,25 +47,33 @@ internal static class SitePut
             return new Fault("", "is {\"urls\":[\"http://host:port\"]} for another site, or {\"own\":true}");
         }
 
-        var member = json.EnumerateObject().First();
-        if (member.Name == "own")
+        var reader = new ObjectReader(json);
+        if (reader.Take("own") is { ValueKind: not JsonValueKind.True })
         {
-            return member.Value.ValueKind == JsonValueKind.True ? null : new Fault("own", "is true");
+            reader.Fail("own", "is true");
         }
 
-        if (member.Name == "join")
+        joined = reader.Text("join");
+        if (joined is not null && !TableNames.IsValid(joined))
         {
-            joined = member.Value.ValueKind == JsonValueKind.String ? member.Value.GetString()! : "";
-            return TableNames.IsValid(joined) ? null : new Fault("join", $"is the name of a table: {TableNames.Form}");
+            reader.Fail("join", $"is the name of a table: {TableNames.Form}");
         }
 
-        if (member.Name != "urls" || member.Value.ValueKind != JsonValueKind.Array || member.Value.GetArrayLength() is 0 or > MostUrls)
+        urls = reader.Parse("urls", ReadUrls, urls);
+        reader.End();
+        return reader.Fault;
+    }
+
+    private static Fault? ReadUrls(JsonElement json, out ImmutableArray<Uri> urls)
+    {
+        urls = [];
+        if (json.ValueKind != JsonValueKind.Array || json.GetArrayLength() is 0 or > MostUrls)
         {
-            return new Fault(member.Name, $"is no part of a site: urls is, a list of 1 to {MostUrls} addresses of its nodes");
+            return new Fault("", $"is a list of 1 to {MostUrls} addresses of the site's nodes");
         }
 
         var read = ImmutableArray.CreateBuilder<Uri>();
-        foreach (var item in member.Value.EnumerateArray())
+        foreach (var item in json.EnumerateArray())
         {
             if (item.ValueKind != JsonValueKind.String
                 || !Uri.TryCreate(item.GetString(), UriKind.Absolute, out var url)
@@ -73,7 +81,7 @@ internal static class SitePut
                 || url.PathAndQuery != "/"
                 || url.UserInfo.Length > 0)
             {
-                return new Fault(Places.Item("urls", read.Count), "is no address of a node: http://host:port");
+                return new Fault(Places.Item("", read.Count), "is no address of a node: http://host:port");
             }
 
             read.Add(url);

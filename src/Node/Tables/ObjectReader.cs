@@ -3,10 +3,11 @@ using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.Json;
 using RaftCluster.Node.Configuration;
-using RaftCluster.Node.Tables;
-using RaftCluster.StateMachine;
 
-namespace RaftCluster.Node.Api;
+namespace RaftCluster.Node.Tables;
+
+/// <summary>Parses the value of one member. The place of an error is relative to that member.</summary>
+internal delegate Fault? ValueParser<T>(JsonElement json, out T value);
 
 /// <summary>
 /// Takes the members of a JSON object one by one. The first fault stays; what is taken after it is of no use. Every
@@ -16,10 +17,17 @@ internal sealed class ObjectReader
 {
     private readonly JsonElement _json;
     private readonly List<string> _known = [];
+    private readonly bool _inTextOrder;
     private int _taken;
+    private int _faultPosition;
 
     /// <summary>Begins with an object, which is strict JSON already.</summary>
-    public ObjectReader(JsonElement json)
+    /// <param name="json">The object.</param>
+    /// <param name="inTextOrder">
+    /// Whether to report the error that comes first in the text, instead of the first one found. A misspelled member is
+    /// then reported before the missing member that it was meant to be.
+    /// </param>
+    public ObjectReader(JsonElement json, bool inTextOrder = false)
     {
         if (json.ValueKind != JsonValueKind.Object)
         {
@@ -28,6 +36,7 @@ internal sealed class ObjectReader
         }
 
         _json = json;
+        _inTextOrder = inTextOrder;
     }
 
     /// <summary>The first thing that is wrong; null when nothing is.</summary>
@@ -40,10 +49,37 @@ internal sealed class ObjectReader
     public JsonValueKind Kind(string name) => Find(name, out var value) ? value.ValueKind : JsonValueKind.Undefined;
 
     /// <summary>Notes what is wrong with a member.</summary>
-    public void Fail(string name, string detail) => Fail(new Fault(name, detail));
+    public void Fail(string name, string detail) => Fail(name, new Fault(name, detail));
 
     /// <summary>Notes what is wrong.</summary>
     public void Fail(Fault fault) => Fault ??= fault;
+
+    /// <summary>Records an error, and the member that determines its position in the text.</summary>
+    public void Fail(string name, Fault fault)
+    {
+        var position = _inTextOrder ? _json.EnumerateObject().TakeWhile(member => !member.NameEquals(name)).Count() : 0;
+        if (Fault is null || position < _faultPosition)
+        {
+            Fault = fault;
+            _faultPosition = position;
+        }
+    }
+
+    /// <summary>Reads a member with a parser; returns <paramref name="absent"/> when there is none.</summary>
+    public T Parse<T>(string name, ValueParser<T> parse, T absent)
+    {
+        if (Take(name) is not { } json)
+        {
+            return absent;
+        }
+
+        if (parse(json, out var value) is { } fault)
+        {
+            Fail(name, fault.In(name));
+        }
+
+        return value;
+    }
 
     /// <summary>Takes any value; null when there is none.</summary>
     public JsonElement? Take(string name)
@@ -120,66 +156,6 @@ internal sealed class ObjectReader
         return null;
     }
 
-    /// <summary>Takes a key, or what keys begin with or end before.</summary>
-    /// <param name="name">The member; of <c>kv</c> also that with 64 behind it, for bytes that are no text.</param>
-    /// <param name="table">The table.</param>
-    /// <param name="mayBeEmpty">Whether it is a bound or a prefix, not a key.</param>
-    /// <returns>Null when there is none.</returns>
-    public byte[]? Key(string name, string table, bool mayBeEmpty = false)
-    {
-        var key = Utf8(name);
-        if (!TableNames.HasObjects(table) && Has($"{name}64"))
-        {
-            if (key is not null)
-            {
-                Fail($"{name}64", $"is stated beside {name}: one or the other");
-            }
-
-            key = Base64($"{name}64");
-        }
-
-        if (key is null)
-        {
-            return null;
-        }
-
-        if (Keys.Check(name, key, mayBeEmpty, table) is { } problem)
-        {
-            Fault ??= new Fault(name, problem.Detail[(name.Length + 1)..]);
-        }
-
-        return key;
-    }
-
-    /// <summary>Takes a key that must be there.</summary>
-    public byte[] RequiredKey(string table)
-    {
-        var key = Key("key", table);
-        if (key is null)
-        {
-            Fail("key", "is missing");
-        }
-
-        return key ?? [];
-    }
-
-    /// <summary>Takes a prefix, or the bounds of a range.</summary>
-    public KeyRange Range(string table)
-    {
-        var (prefix, start, end) = (Key("prefix", table, true), Key("start", table, true), Key("end", table, true));
-        if (prefix is not null && (start is not null || end is not null))
-        {
-            Fail("prefix", "does not go with start or end: state one or the other");
-        }
-
-        if (start is not null && end is { Length: > 0 } && end.AsSpan().SequenceCompareTo(start) < 0)
-        {
-            Fail("end", "is before start");
-        }
-
-        return prefix is not null ? KeyRange.Prefix(prefix) : new KeyRange(start, end);
-    }
-
     /// <summary>Takes bytes as base64; null when there are none.</summary>
     public byte[]? Base64(string name)
     {
@@ -200,23 +176,6 @@ internal sealed class ObjectReader
         return null;
     }
 
-    /// <summary>Takes a lease's id: a number, or the same as text; null when there is none.</summary>
-    public long? Lease(string name)
-    {
-        if (Kind(name) != JsonValueKind.String)
-        {
-            return Whole(name, 1, long.MaxValue);
-        }
-
-        var id = Numbers.Read(Text(name)!, 1, long.MaxValue);
-        if (id is null)
-        {
-            Fail(name, "is no lease: a whole number from 1 is expected");
-        }
-
-        return id;
-    }
-
     /// <summary>Refuses what nobody took.</summary>
     public void End()
     {
@@ -225,8 +184,10 @@ internal sealed class ObjectReader
             return;
         }
 
-        var name = _json.EnumerateObject().First(member => !_known.Exists(member.NameEquals)).Name;
-        Fail(Places.Member("", name), $"is unknown here{NearestName.Hint(name, _known)}");
+        var unseen = _known.ToHashSet();
+        var name = _json.EnumerateObject().First(member => !unseen.Remove(member.Name)).Name;
+        var detail = _known.Contains(name) ? "is stated twice" : $"is unknown here{NearestName.Hint(name, _known)}";
+        Fail(name, new Fault(Places.Member("", name), detail));
     }
 
     private bool Find(string name, out JsonElement value)

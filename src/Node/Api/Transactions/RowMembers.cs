@@ -1,0 +1,89 @@
+using System.Text.Json;
+using RaftCluster.Node.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>Reads the members of a request that name keys, ranges and leases.</summary>
+internal static class RowMembers
+{
+    /// <summary>Takes a key, or what keys begin with or end before.</summary>
+    /// <param name="reader">The object.</param>
+    /// <param name="name">The member; of <c>kv</c> also that with 64 behind it, for bytes that are no text.</param>
+    /// <param name="table">The table.</param>
+    /// <param name="mayBeEmpty">Whether it is a bound or a prefix, not a key.</param>
+    /// <returns>Null when there is none.</returns>
+    public static byte[]? Key(this ObjectReader reader, string name, string table, bool mayBeEmpty = false)
+    {
+        var key = reader.Utf8(name);
+        if (!TableNames.HasObjects(table) && reader.Has($"{name}64"))
+        {
+            if (key is not null)
+            {
+                reader.Fail($"{name}64", $"is stated beside {name}: one or the other");
+            }
+
+            key = reader.Base64($"{name}64");
+        }
+
+        if (key is null)
+        {
+            return null;
+        }
+
+        if (Keys.Check(name, key, mayBeEmpty, table) is { } problem)
+        {
+            reader.Fail(name, problem.Detail[(name.Length + 1)..]);
+        }
+
+        return key;
+    }
+
+    /// <summary>Takes a key that must be there.</summary>
+    public static byte[] RequiredKey(this ObjectReader reader, string table)
+    {
+        var key = reader.Key("key", table);
+        if (key is null)
+        {
+            reader.Fail("key", "is missing");
+        }
+
+        return key ?? [];
+    }
+
+    /// <summary>Takes a prefix, or the bounds of a range.</summary>
+    public static KeyRange Range(this ObjectReader reader, string table)
+    {
+        var prefix = reader.Key("prefix", table, true);
+        var start = reader.Key("start", table, true);
+        var end = reader.Key("end", table, true);
+        if (prefix is not null && (start is not null || end is not null))
+        {
+            reader.Fail("prefix", "does not go with start or end: state one or the other");
+        }
+
+        if (start is not null && end is { Length: > 0 } && end.AsSpan().SequenceCompareTo(start) < 0)
+        {
+            reader.Fail("end", "is before start");
+        }
+
+        return prefix is not null ? KeyRange.Prefix(prefix) : new KeyRange(start, end);
+    }
+
+    /// <summary>Takes a lease's id: a number, or the same as text; null when there is none.</summary>
+    public static long? Lease(this ObjectReader reader, string name)
+    {
+        if (reader.Kind(name) != JsonValueKind.String)
+        {
+            return reader.Whole(name, 1, long.MaxValue);
+        }
+
+        var id = Numbers.Read(reader.Text(name)!, 1, long.MaxValue);
+        if (id is null)
+        {
+            reader.Fail(name, "is no lease: a whole number from 1 is expected");
+        }
+
+        return id;
+    }
+}
