@@ -229,7 +229,11 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         var forgotten = table.Forgotten(rows);
         if (!theirs.Versions.Any(version => forgotten.Has(version.Stamp)))
         {
-            return theirs;
+            // A restored site writes under a new origin, and may then pass on old versions of this row. The record
+            // must have seen those, or they would come back. Other writers have caught up, and cost no echo this way.
+            var mayBeRestored = shared.HasThirdRules
+                && theirs.Versions.Any(version => forgotten.Origins.All(one => one.Origin != version.Stamp.Origin));
+            return mayBeRestored ? RowVersions.Of(theirs.Seen.With(forgotten), theirs.Versions) : theirs;
         }
 
         var removed = theirs.Versions.Where(version => forgotten.Has(version.Stamp) && !version.IsDelete).ToList();

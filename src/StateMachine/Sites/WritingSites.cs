@@ -34,21 +34,31 @@ internal sealed class WritingSites(IRowReader rows)
         var earlier = revision > rows.OldestRevision ? rows.Get(SystemTables.Versions, place, revision - 1) : null;
         return names.Of(earlier is null
             ? OriginOfFirstRecord(after, names)
-            : OriginOf(SharedRecord.Read(earlier.Value).Versions, after));
+            : OriginOf(SharedRecord.Read(earlier.Value), after));
     }
 
     /// <summary>The origin of what has arrived or ended. The row's newest version may be an earlier arrival.</summary>
-    private static ulong OriginOf(RowVersions before, SharedRecord record)
+    private static ulong OriginOf(SharedRecord earlier, SharedRecord record)
     {
+        var before = earlier.Versions;
         var after = record.Versions;
         if (after.Merged is null)
         {
-            var arrived = after.Versions.FirstOrDefault(version => !before.Seen.Has(version.Stamp));
-            var ended = before.Versions.FirstOrDefault(old => after.Versions.All(one => one.Stamp != old.Stamp));
-            return (arrived ?? ended ?? after.Newest!).Stamp.Origin;
-        }
+            if (after.Versions.FirstOrDefault(version => !before.Seen.Has(version.Stamp)) is { } arrived)
+            {
+                return arrived.Stamp.Origin;
+            }
 
-        if (record.Expiries.HasEnded(after.Newest!))
+            // An expiry counts as a change by the site that wrote the version. A version that can't expire was
+            // replaced by a write, which the row may know only from its version vector.
+            var expired = before.Versions.FirstOrDefault(old =>
+                !earlier.Expiries.Of(old.Stamp).IsNever && after.Versions.All(one => one.Stamp != old.Stamp));
+            if (expired is not null)
+            {
+                return expired.Stamp.Origin;
+            }
+        }
+        else if (record.Expiries.HasEnded(after.Newest!))
         {
             // Each site ends a merged row by a delete of its own, and all must name the same site.
             return before.Newest!.Stamp.Origin;

@@ -68,6 +68,14 @@ internal sealed class ModelSite : IDisposable
         return row.Newest is null ? RowVersions.Of(SharedRows.Forgotten(rows, Shared, Revision), []) : row;
     }
 
+    /// <summary>The origin that the change feed names for the newest change of a row, in hexadecimal.</summary>
+    public string? LastWriter(string key)
+    {
+        using var rows = _store.Read();
+        var revision = rows.Get(Shared, Bytes(key), Revision)!.Revision;
+        return new WritingSites(rows).Of(Bytes(Shared), Bytes(key), revision);
+    }
+
     /// <summary>The versions of a row that lost.</summary>
     public List<RowVersion> Lost(string key)
     {

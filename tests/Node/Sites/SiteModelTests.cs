@@ -24,6 +24,44 @@ public sealed class SiteModelTests
         iter: 25);
 
     [Fact]
+    public void Change_that_only_replaces_a_version_names_the_replacing_site()
+    {
+        using var story = new SiteStory("record");
+        var sites = story.Sites;
+        sites[0].Set("k", """{"v":1}""");
+        sites[1].Hear(sites[0]);
+        sites[1].Set("k", """{"v":2}""");
+        story.Wait();
+        sites[2].Set("k", """{"v":2}""");
+        sites[0].Hear(sites[2]);
+
+        // The write of s1 equals the newer one of s2, so it replaces the version of s0 and adds none.
+        sites[0].Hear(sites[1]);
+
+        Assert.Single(sites[0].Row("k").Versions);
+        Assert.StartsWith($"{sites[1].Id >> 32:x8}", sites[0].LastWriter("k"), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Write_of_a_restored_site_covers_the_forgotten_versions_of_its_row()
+    {
+        using var story = new SiteStory("record");
+        story.Sites[1].Save();
+        story.Set(0, "k");
+        var old = story.Sites[0].Row("k").Newest!.Stamp;
+        story.Rest();
+        DeleteAndForget(story, 0, 1, 2);
+        story.Sites[1].Restore();
+        story.Sites[1].Set("k", """{"v":"new"}""");
+
+        story.Sites[0].Hear(story.Sites[1]);
+
+        var row = story.Sites[0].Row("k");
+        Assert.False(Assert.Single(row.Versions).IsDelete);
+        Assert.True(row.Seen.Has(old));
+    }
+
+    [Fact]
     public void Lost_version_stays_when_a_backup_brings_it_back_as_the_row()
     {
         using var story = new SiteStory("newest");
