@@ -36,7 +36,7 @@ if (args is ["health", ..])
 
 if (args is ["openapi", ..])
 {
-    return OpenApiCommand.Run(args.AsSpan(1), Console.OpenStandardOutput(), Console.Error);
+    return OpenApiCommand.Run(args.AsSpan(1), NodeFeatures.AllRoutes, Console.OpenStandardOutput(), Console.Error);
 }
 
 ProcessTuning.Apply();

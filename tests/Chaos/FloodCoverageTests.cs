@@ -1,5 +1,6 @@
 using RaftCluster.Chaos.Flood;
 using RaftCluster.Node.Etcd;
+using RaftCluster.Node.Host;
 using RaftCluster.Node.Http;
 using RaftCluster.Tests.Node.Http;
 
@@ -13,7 +14,7 @@ public sealed class FloodCoverageTests
     [Fact]
     public void Every_route_that_stays_open_has_a_case()
     {
-        var open = Routes.All
+        var open = NodeFeatures.AllRoutes
             .SelectMany(static route => route.Verbs, static (route, verb) => (route.Path, Verb: verb))
             .Where(static one => one.Verb is { StaysOpen: true, IsHead: false })
             .Select(static one => $"{one.Verb.Verb} {one.Path}")

@@ -55,7 +55,7 @@ public sealed class SubscriptionCommandTests
     public async Task Create_repeats_the_same_and_changes_only_when_asked()
     {
         await using var node = await TestNode.LeaderAsync();
-        node.Services.Subscriptions.Pusher = new Node.Subscriptions.TestPusher();
+        node.Subscriptions.Pusher = new Node.Subscriptions.TestPusher();
         string[] create =
             ["create", "paid", "--prefix", "o/", "--from", "0", "--url", "https://a.example", "--header", "X-Key: a"];
         await SayAsync(node, create);

@@ -1,5 +1,5 @@
 using System.Text.Json;
-using RaftCluster.Node.Metrics;
+using RaftCluster.Node.Host;
 using RaftCluster.Tests.Architecture;
 
 namespace RaftCluster.Tests.Deploy;
@@ -56,6 +56,7 @@ public sealed class DashboardTests
 
         Assert.Equal(
             seldom,
-            Series.All.Select(series => series.Name).Where(name => !shown.Contains(name, StringComparison.Ordinal)).Order(StringComparer.Ordinal));
+            NodeFeatures.AllSeries.Select(series => series.Name)
+                .Where(name => !shown.Contains(name, StringComparison.Ordinal)).Order(StringComparer.Ordinal));
     }
 }

@@ -1,6 +1,7 @@
 using System.Collections;
 using System.Text.RegularExpressions;
 using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Host;
 using RaftCluster.Tests.Architecture;
 using YamlDotNet.RepresentationModel;
 using Programs = RaftCluster.Tests.Node.Metrics.PrometheusTools;
@@ -83,7 +84,7 @@ public sealed partial class ManifestTests
     [Fact]
     public void Probes_use_real_routes_and_do_not_restart_an_unready_node()
     {
-        var described = RaftCluster.Node.Http.Routes.All.Select(route => route.Path).ToList();
+        var described = NodeFeatures.AllRoutes.Select(route => route.Path).ToList();
         foreach (var (probe, path) in (ReadOnlySpan<(string, string)>)[("startupProbe", "/livez"), ("livenessProbe", "/livez"), ("readinessProbe", "/readyz")])
         {
             Assert.Equal((path, "http"), (Text(At(Container, $"{probe}.httpGet"), "path"), Text(At(Container, $"{probe}.httpGet"), "port")));

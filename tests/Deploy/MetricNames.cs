@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using RaftCluster.Node.Host;
 using RaftCluster.Node.Metrics;
 using RaftCluster.Tests.Architecture;
 
@@ -9,8 +10,8 @@ internal static partial class MetricNames
 {
     private static readonly HashSet<string> _known =
     [
-        .. Series.All.Where(series => series.Kind != SeriesKind.Histogram).Select(series => series.Name),
-        .. Series.All.Where(series => series.Kind == SeriesKind.Histogram)
+        .. NodeFeatures.AllSeries.Where(series => series.Kind != SeriesKind.Histogram).Select(series => series.Name),
+        .. NodeFeatures.AllSeries.Where(series => series.Kind == SeriesKind.Histogram)
             .SelectMany(series => new[] { "", "_bucket", "_sum", "_count" }.Select(part => series.Name + part)),
         .. Series.OfTheLibrary.Select(series => series.Name),
         .. RecordName().Matches(File.ReadAllText(Path.Combine(Repository.Root, "deploy/prometheus/rules/recording.yml"))).Select(match => match.Groups[1].Value),

@@ -1,6 +1,7 @@
 using System.Reflection;
 using System.Text.RegularExpressions;
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Host;
 using RaftCluster.Node.Http;
 
 namespace RaftCluster.Tests.Documentation;
@@ -14,7 +15,7 @@ public sealed partial class ApiPageTests
 
     private static readonly string[] _routes =
     [
-        .. from route in Routes.All
+        .. from route in NodeFeatures.AllRoutes
            from verb in route.Verbs
            where verb.Verb != "HEAD"
            select $"{verb.Verb} {route.Path}",
@@ -78,7 +79,7 @@ public sealed partial class ApiPageTests
     }
 
     /// <summary>The route that a path is of: the one that says most of it word for word.</summary>
-    private static string? RouteOf(string path) => Routes.All
+    private static string? RouteOf(string path) => NodeFeatures.AllRoutes
         .Where(route => Regex.IsMatch(path, $"^{Parameter().Replace(Regex.Escape(route.Path), ".+")}$"))
         .MaxBy(route => Parameter().Replace(Regex.Escape(route.Path), "").Length)?.Path;
 

@@ -6,12 +6,11 @@ using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Diagnosis;
-using RaftCluster.Node.Documents;
 using RaftCluster.Node.Leaderless;
 using RaftCluster.Node.Leases;
+using RaftCluster.Node.Retention;
 using RaftCluster.Node.Sites;
 using RaftCluster.Node.Space;
-using RaftCluster.Node.Subscriptions;
 using RaftCluster.Node.Supervision;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
@@ -21,6 +20,8 @@ namespace RaftCluster.Node.Api;
 /// <summary>The parts of a node that requests use, whatever protocol they came by.</summary>
 internal class NodeServices
 {
+    private readonly List<object> _featureServices = [];
+
     public NodeServices() => Session = new NodeSession(this);
 
     /// <summary>The session of all clients that have no session tokens.</summary>
@@ -51,12 +52,7 @@ internal class NodeServices
 
     public required ChangeHub Feeds { get; init; }
 
-    /// <summary>The documents that are open here. It is set before the node listens.</summary>
-    public Rooms Rooms { get; set; } = null!;
-
     public required LeaseKeeper Leases { get; init; }
-
-    public required SubscriptionKeeper Subscriptions { get; init; }
 
     public required BackupSource Backups { get; init; }
 
@@ -88,9 +84,6 @@ internal class NodeServices
 
     public LeaseTimes LeaseTimes { get; } = new();
 
-    /// <summary>What became of uploaded writes.</summary>
-    public Metrics.UploadCounts Uploads { get; } = new();
-
     public MemoryForWrites MemoryForWrites { get; } = new();
 
     public WriteTurns WriteTurns { get; } = new();
@@ -111,4 +104,26 @@ internal class NodeServices
     public required TimeProvider Time { get; init; }
 
     public required ILogger Log { get; init; }
+
+    /// <summary>The features that hold history. They add themselves before the node listens.</summary>
+    public List<IHistoryHolder> HistoryHolders { get; } = [];
+
+    /// <summary>Adds a service of a feature, whose type the core does not know. Only before the node listens.</summary>
+    public void Add(object service) => _featureServices.Add(service);
+
+    /// <summary>Returns the service of this type that a feature added.</summary>
+    public T Get<T>()
+        where T : class
+    {
+        // There are only a few, so a scan is faster than a dictionary.
+        foreach (var service in _featureServices)
+        {
+            if (service is T found)
+            {
+                return found;
+            }
+        }
+
+        throw new InvariantException($"no feature added a {typeof(T).Name}");
+    }
 }

@@ -3,7 +3,6 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Leaderless;
 using RaftCluster.Node.Membership;
 using RaftCluster.Node.Sites;
-using RaftCluster.Node.Subscriptions;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Leases;
@@ -12,12 +11,9 @@ using RaftCluster.StateMachine.Locks;
 namespace RaftCluster.Node.Api;
 
 /// <summary>The end of a request. Each protocol turns it into an answer of its own.</summary>
+/// <remarks>These are the cases of the core. Each feature declares its own, and writes their responses.</remarks>
 internal abstract record Result
 {
-    private Result()
-    {
-    }
-
     /// <summary>The request is refused, or nobody knows what became of it.</summary>
     public sealed record Refused(Problem Problem) : Result;
 
@@ -61,41 +57,11 @@ internal abstract record Result
     /// <summary>History was dropped, as far as the subscriptions in <paramref name="HeldBy"/> allow.</summary>
     public sealed record Compacted(long Revision, long OldestRevision, IReadOnlyList<string> HeldBy) : Result;
 
-    /// <summary>A subscription's definition stands as it was asked for.</summary>
-    public sealed record SubscriptionDefined(long Revision, string Name, Row Row) : Result
-    {
-        public bool IsNew { get; init; }
-
-        /// <summary>Its secret; null unless this very request made it.</summary>
-        public string? Secret { get; init; }
-    }
-
-    /// <summary>How a subscription stands.</summary>
-    public sealed record SubscriptionFound(SubscriptionStatus Status) : Result;
-
-    /// <summary>How the caller's subscriptions stand.</summary>
-    public sealed record SubscriptionsListed(IReadOnlyList<SubscriptionStatus> Items) : Result;
-
-    /// <summary>A worker has events for a time, or there are none.</summary>
-    public sealed record EventsTaken(Subscriptions.Delivery? Delivery, TimeSpan Until, bool IsPaused) : Result;
-
-    /// <summary>
-    /// A claim was settled, or extended by <paramref name="Until"/>. It still holds some events, or none.
-    /// </summary>
-    public sealed record ClaimKept(long Claim, int Open, TimeSpan? Until) : Result;
-
-    /// <summary>A page of dead letters, each with its event's JSON.</summary>
-    public sealed record LettersListed(
-        IReadOnlyList<(string Id, DeadLetter Letter, byte[] Event)> Items, string? Next) : Result;
-
     /// <summary>A token was made. <paramref name="Token"/> is null unless this very request made its secret.</summary>
     public sealed record TokenMade(long Revision, long Version, string Name, TokenRow Row, string? Token) : Result;
 
     /// <summary>The items of a batch were decided, each by itself.</summary>
     public sealed record Batched(long Revision, BatchItem[] Items, Decision[] Decisions) : Result;
-
-    /// <summary>An upload's writes were applied, but for those that were refused.</summary>
-    public sealed record Uploaded(long Revision, StatedWrite[] Writes, IReadOnlyList<UploadRefusal> Refusals) : Result;
 
     /// <summary>A table; only one that is built in has its size.</summary>
     public sealed record TableFound(long Revision, Table Table, TableSize? Size) : Result;

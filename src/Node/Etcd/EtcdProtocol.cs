@@ -2,12 +2,14 @@ using RaftCluster.Node.Api;
 using RaftCluster.Node.Etcd.Access;
 using RaftCluster.Node.Etcd.Wire;
 using RaftCluster.Node.Http;
+using RaftCluster.Node.Metrics;
+using RaftCluster.Node.Rpc;
 using RaftCluster.Node.Security;
 
 namespace RaftCluster.Node.Etcd;
 
 /// <summary>Puts etcd's API on the node's port. Its services are made by the first call, so a start takes no longer for them.</summary>
-internal sealed class EtcdProtocol : IOtherProtocol
+internal sealed class EtcdProtocol(EtcdMeters meters) : IOtherProtocol
 {
     private EtcdServer? _server;
 
@@ -20,6 +22,10 @@ internal sealed class EtcdProtocol : IOtherProtocol
     /// <inheritdoc/>
     public Credentials CredentialsOf(HttpRequest request, NodeSecurity security) =>
         EtcdAccess.ShownBy(request, security);
+
+    /// <inheritdoc/>
+    public void RecordCall(RpcMethod method, StatusCode code, TimeSpan took, string? traceParent) =>
+        meters.End(method, code, took, traceParent);
 
     /// <inheritdoc/>
     public bool TryRefuse(HttpContext http, Problem problem)

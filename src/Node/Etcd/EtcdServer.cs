@@ -5,6 +5,7 @@ using RaftCluster.Node.Etcd.Wire;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Http.Documents;
+using RaftCluster.Node.Metrics;
 using RaftCluster.Node.Rpc;
 
 namespace RaftCluster.Node.Etcd;
@@ -161,7 +162,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
 
     private async ValueTask<Reply> ServeStreamAsync(Call call, EtcdMethod method, IEtcdStream stream)
     {
-        var meters = api.Diagnosis.Metrics.Etcd;
+        var meters = api.Get<EtcdMeters>();
         meters.Begin(method);
         try
         {

@@ -31,7 +31,11 @@ internal sealed class ApiServer(
     {
         BeginStop();
         // Feeds have no end of their own: their readers go on at another node. So do those who wait for a lock, or for a leader.
-        BackgroundTasks.StartJob("closing of rooms", api.Rooms.StopAsync);
+        foreach (var feature in api.Features)
+        {
+            feature.BeginStop();
+        }
+
         api.Feeds.Stop();
         ending.CancelAfter(_longestRest);
         await (listener?.StopAsync(cancellation) ?? Task.CompletedTask);
@@ -41,8 +45,11 @@ internal sealed class ApiServer(
     public async ValueTask DisposeAsync()
     {
         await keeper.DisposeAsync();
-        await api.Rooms.DisposeAsync();
-        await api.Subscriptions.DisposeAsync();
+        foreach (var feature in Enumerable.Reverse(api.Features))
+        {
+            await feature.StopAsync();
+        }
+
         await api.Sites!.DisposeAsync();
         api.Feeds.Stop();
         listener?.Dispose();

@@ -7,19 +7,14 @@ using RaftCluster.Node.Connections;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Diagnosis;
-using RaftCluster.Node.Documents;
-using RaftCluster.Node.Etcd;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Http.Listening;
 using RaftCluster.Node.Leaderless;
 using RaftCluster.Node.Leases;
 using RaftCluster.Node.Metrics;
-using RaftCluster.Node.Retention;
 using RaftCluster.Node.Sites;
 using RaftCluster.Node.Space;
-using RaftCluster.Node.Subscriptions;
-using RaftCluster.Node.Subscriptions.Webhooks;
 using RaftCluster.Node.Supervision;
 using RaftCluster.StateMachine;
 
@@ -77,22 +72,6 @@ internal sealed partial class NodeHost
         var feeds = new ChangeHub(consensus, store, FeedLimits.Of(options), time, history.CursorMark);
         feeds.Dropped.IsDiskLow = () => space?.Look().IsLow == true;
         var definitions = feeds.Tables;
-        var subscriptions = new SubscriptionKeeper(new SubscriptionServices(
-            consensus,
-            feeds,
-            definitions,
-            budgets,
-            history.ClusterId,
-            time,
-            logging.CreateLogger("RaftCluster.Node.Subscriptions"),
-            () => HeldHistory.IsDiskLow(consensus, space?.Look()))
-        {
-            // A limit of revisions can drop history of any age.
-            KeptHistory = options.KeepRevisions is null ? options.KeepHistory : TimeSpan.Zero,
-        })
-        {
-            Pusher = new WebhookPusher(options, budgets, time),
-        };
         var reads = new LongReads { Waiting = budgets.WaitingRows };
         var sessions = new SessionHistory(history, consensus, time, log);
         var api = new Http.HttpServices
@@ -108,11 +87,10 @@ internal sealed partial class NodeHost
             Gate = gate,
             Headers = new AnswerHeaders(options.Node, consensus, freshness, sessions),
             Forwarder = forwarder,
-            Etcd = new EtcdProtocol(),
+            Features = NodeFeatures.Create(),
             Health = health,
             Feeds = feeds,
             Leases = leases,
-            Subscriptions = subscriptions,
             Backups = backups,
             LockQueue = new LockQueue(leases, store),
             LockExits = new LockExits(consensus, store),
@@ -130,8 +108,11 @@ internal sealed partial class NodeHost
             Time = time,
             Log = log,
         };
-        api.Rooms = new Rooms(feeds, new RoomHost(api), budgets);
         Measure(api, connections);
+        foreach (var feature in api.Features)
+        {
+            feature.Register(api, logging);
+        }
 
         try
         {
@@ -150,7 +131,11 @@ internal sealed partial class NodeHost
             };
             api.Sites = new SiteKeeper(site, options, logging.CreateLogger("RaftCluster.Node.Sites"));
             leases.WaitForSiteId = api.Sites.WaitForNameAsync;
-            subscriptions.Start();
+            foreach (var feature in api.Features)
+            {
+                feature.Start();
+            }
+
             return new ApiServer(api, listener, new FreshnessKeeper(gate, freshness, time), ending);
         }
         catch
@@ -170,24 +155,12 @@ internal sealed partial class NodeHost
             new ConsensusCollector(options, api.History, api.Consensus, metrics.Consensus),
             new StoreCollector(options, api.Store),
             new ConnectionsCollector(connections),
-            new DocumentsCollector(api.Rooms),
-            api.Uploads,
             new LeaderlessCollector(api.Leaderless, api.Consensus, options.Node),
-            new SubscriptionsCollector(api.Subscriptions.Survey),
             new SitesCollector(() => api.Sites, api.Store, api.Leaderless, api.Time),
             new ServingCollector(options, api.Health, api.Freshness, api.Feeds, api.Backups));
         if (api.Space is { } space)
         {
             metrics.Add(new SpaceCollector(space));
-        }
-
-        if (options.EtcdMetrics)
-        {
-            metrics.AddEtcdSeries(
-                new EtcdSeriesCollector(options, api.Consensus, api.Store, api.Space, metrics, api.Time)
-                {
-                    IdOf = static member => FormattableString.Invariant($"{EtcdHeaders.IdOf(member):x}"),
-                });
         }
     }
 }

@@ -166,6 +166,7 @@ internal sealed partial class NodeHost(
             await using var tokens = new TokenSweep(api.Node);
             await using var retention = new HistoryRetention(
                 new RetentionPolicy(options.KeepHistory, options.KeepRevisions) { SiteBacklog = options.SiteBacklog },
+                api.Node.HistoryHolders,
                 options.SweepRate,
                 consensus,
                 store,

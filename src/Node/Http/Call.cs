@@ -195,7 +195,7 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
         Refused = problem;
         if (IsSocket)
         {
-            return Documents.EditorSocket.RefuseAsync(this, problem);
+            return api.WebSockets.RejectAsync(this, problem);
         }
 
         if (api.Etcd.TryRefuse(http, problem))

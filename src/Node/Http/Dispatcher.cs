@@ -4,7 +4,6 @@ using Microsoft.AspNetCore.Connections.Features;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Http.Access;
-using RaftCluster.Node.Http.Documents;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 
@@ -23,7 +22,7 @@ internal sealed partial class Dispatcher(HttpServices api)
     public const int LongestAddress = 16 << 10;
 
     private readonly bool _isLogged = api.Log.IsEnabled(LogLevel.Critical);
-    private readonly RouteMeters _meters = new(api.Diagnosis.Metrics);
+    private readonly RouteMeters _meters = new(api.Diagnosis.Metrics, Routes.With(api.Features).Count());
 
     /// <summary>Answers a request.</summary>
     public Task InvokeAsync(HttpContext http, bool lacksSlot)
@@ -57,8 +56,7 @@ internal sealed partial class Dispatcher(HttpServices api)
     private ValueTask AnswerAsync(Call call, bool lacksSlot)
     {
         api.Origins?.Admit(call.Http);
-        call.IsSocket = call.Target.Path.StartsWith(OpenDocument.Root, StringComparison.Ordinal)
-            && EditorSocket.Recognize(call.Http);
+        call.IsSocket = api.WebSockets.Recognize(call);
 
         // A rejection can keep its connection busy, too.
         var overloaded = lacksSlot ? OpenRequests.ReserveSlot(call) : null;

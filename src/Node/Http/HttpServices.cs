@@ -25,6 +25,12 @@ internal sealed class HttpServices : NodeServices
     /// <summary>The other sites whose pages are let in; null for none.</summary>
     public AllowedOrigins? Origins { get; init; }
 
-    /// <summary>Answers clients of etcd.</summary>
-    public required IOtherProtocol Etcd { get; init; }
+    /// <summary>The features of this node, in the order in which they start.</summary>
+    public required IFeature[] Features { get; init; }
+
+    /// <summary>Serves the clients of etcd. Its feature sets it before the node listens.</summary>
+    public IOtherProtocol Etcd { get; set; } = null!;
+
+    /// <summary>The routes that are WebSockets. Their feature sets it before the node listens.</summary>
+    public IWebSocketEndpoint WebSockets { get; set; } = null!;
 }

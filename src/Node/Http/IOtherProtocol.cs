@@ -1,4 +1,5 @@
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Rpc;
 using RaftCluster.Node.Security;
 
 namespace RaftCluster.Node.Http;
@@ -18,4 +19,7 @@ internal interface IOtherProtocol
 
     /// <summary>By what its client says who it is.</summary>
     Credentials CredentialsOf(HttpRequest request, NodeSecurity security);
+
+    /// <summary>Records a finished call in the protocol's own metrics, instead of those of HTTP.</summary>
+    void RecordCall(RpcMethod method, StatusCode code, TimeSpan took, string? traceParent);
 }

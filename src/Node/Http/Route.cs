@@ -36,10 +36,13 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
     /// <summary>Whether what is here may be of a table without a leader, of whose copies a request asks more.</summary>
     public bool IsOfCopies { get; init; }
 
+    /// <summary>Whether its responses have no end, as feeds and sockets. Their duration is not measured.</summary>
+    public bool IsEndless { get; init; }
+
     private static int _made;
 
     /// <summary>Its number among all routes, from 0 on.</summary>
-    public int Number { get; } = _made++;
+    public int Number { get; } = Interlocked.Increment(ref _made) - 1;
 
     /// <summary>Answers a request to this path.</summary>
     public ValueTask AnswerAsync(Call call)

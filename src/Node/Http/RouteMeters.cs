@@ -3,7 +3,7 @@ using RaftCluster.Node.Metrics;
 namespace RaftCluster.Node.Http;
 
 /// <summary>Finds the meter of a request without a look-up: each route and method has its place in an array.</summary>
-internal sealed class RouteMeters(NodeMetrics metrics)
+internal sealed class RouteMeters(NodeMetrics metrics, int routeCount)
 {
     /// <summary>As what a request counts whose client left before there was an answer.</summary>
     private const int ClientLeft = 499;
@@ -11,9 +11,7 @@ internal sealed class RouteMeters(NodeMetrics metrics)
     /// <summary>A path that is none, or a method that its path does not know: whatever clients make up must not become a label.</summary>
     private const string Other = "other";
 
-    private static readonly int _routes = Routes.All.Count();
-
-    private readonly HttpMeters.Meter?[] _meters = new HttpMeters.Meter?[(_routes + 1) * (Route.MostVerbs + 1)];
+    private readonly HttpMeters.Meter?[] _meters = new HttpMeters.Meter?[(routeCount + 1) * (Route.MostVerbs + 1)];
 
     /// <summary>A request has come.</summary>
     public void Begin() => metrics.Http.Begin();
@@ -25,12 +23,12 @@ internal sealed class RouteMeters(NodeMetrics metrics)
         var traceParent = call.Request.Headers.TraceParent is { Count: 1 } stated ? stated[0] : null;
         if (call.Etcd is var (method, code))
         {
-            metrics.Etcd.End(method, code, took, traceParent);
+            call.Api.Etcd.RecordCall(method, code, took, traceParent);
             return;
         }
 
         var (route, verb) = (call.Route, call.Verb);
-        var at = ((route?.Number ?? _routes) * (Route.MostVerbs + 1)) + (verb < 0 ? Route.MostVerbs : verb);
+        var at = ((route?.Number ?? routeCount) * (Route.MostVerbs + 1)) + (verb < 0 ? Route.MostVerbs : verb);
         var status = !call.Response.HasStarted && call.Aborted.IsCancellationRequested ? ClientLeft : call.Response.StatusCode;
         (Volatile.Read(ref _meters[at]) ?? Make(at, route, verb)).Add(status, took, traceParent);
     }
@@ -38,8 +36,7 @@ internal sealed class RouteMeters(NodeMetrics metrics)
     private HttpMeters.Meter Make(int at, Route? route, int verb)
     {
         var method = route is null || verb < 0 ? Other : route.Verbs[verb].Verb;
-        // A feed or a socket has no end of its own.
-        var isTimed = route?.Path != Routes.Changes.Path && route?.Path != Routes.Document.Path;
+        var isTimed = route is not { IsEndless: true };
         var meter = metrics.Http.MeterOf(route?.Path ?? Other, method, isTimed);
         return Interlocked.CompareExchange(ref _meters[at], meter, null) ?? meter;
     }

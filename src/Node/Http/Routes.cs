@@ -2,23 +2,20 @@ using RaftCluster.Node.Api;
 using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Http.Batches;
 using RaftCluster.Node.Http.Conflicts;
-using RaftCluster.Node.Http.Documents;
 using RaftCluster.Node.Http.Feeds;
 using RaftCluster.Node.Http.Leaderless;
 using RaftCluster.Node.Http.Leases;
 using RaftCluster.Node.Http.Locks;
 using RaftCluster.Node.Http.OpenApi;
 using RaftCluster.Node.Http.Sites;
-using RaftCluster.Node.Http.Subscriptions;
 using RaftCluster.Node.Http.Transactions;
-using RaftCluster.Node.Http.Uploads;
 using RaftCluster.Node.Http.WebConsole;
 using RaftCluster.Node.Tables;
 using static RaftCluster.Node.Http.RouteVerb;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>Every path of the API. The OpenAPI document is generated from this list.</summary>
+/// <summary>The paths of the core. The OpenAPI document is generated from them and those of the features.</summary>
 internal static class Routes
 {
     private const string KeyRoot = "/v1/kv/";
@@ -109,9 +106,6 @@ internal static class Routes
         Put(Audited.As("token.create", TokenPut.AnswerAsync), TokenSpec.Put),
         Delete(Audited.As("token.revoke", TokenDelete.AnswerAsync), TokenSpec.Delete));
 
-    private static readonly Route _device = new(
-        "/v1/devices/{device}", Delete(Audited.As("device.forget", ForgetDevice.AnswerAsync), UploadSpec.Forget));
-
     private static readonly Route _site = new(
         "/v1/sites/{name}",
         Put(Audited.As("site.put", SitePut.AnswerAsync), SiteSpec.Put),
@@ -130,12 +124,7 @@ internal static class Routes
 
     /// <summary>The change feed: its answers have no end.</summary>
     public static Route Changes { get; } = new("/v1/changes", Open(Get(ReadChanges.AnswerAsync, FeedSpec.Follow)))
-    { ToRead = Permissions.Read, Limit = EarlyRefusal.OfFeed };
-
-    /// <summary>A document's WebSocket: it has no end either.</summary>
-    public static Route Document { get; } = new(
-        "/v1/documents/{table}/{name}", Open(GetWithoutHead(OpenDocument.AnswerAsync, DocumentSpec.Open)))
-    { ToRead = Permissions.Read, Limit = EarlyRefusal.OfTable };
+    { ToRead = Permissions.Read, Limit = EarlyRefusal.OfFeed, IsEndless = true };
 
     private static readonly Route _console = new("/ui/{file}", Get(ConsoleFile.AnswerAsync, ConsoleSpec.GetFile))
     { ToRead = Permissions.Public };
@@ -165,8 +154,6 @@ internal static class Routes
             ToWrite = Permissions.Write,
             Limit = EarlyRefusal.OfNone,
         },
-        new("/v1/uploads", Post(PostUpload.AnswerAsync, UploadSpec.Post))
-        { IsOfRows = true, ToWrite = Permissions.Write, Limit = EarlyRefusal.OfNone },
         new("/v1/sites", Get(SiteList.AnswerAsync, SiteSpec.List)) { ToRead = Permissions.SeeCluster },
         new("/v1/tokens", Get(ReadTokens.AnswerAsync, TokenSpec.List)),
         new("/v1/leases", Get(ReadLeases.AnswerAsync, LeaseSpec.List), Post(GrantLease.AnswerAsync, LeaseSpec.Grant))
@@ -199,10 +186,11 @@ internal static class Routes
         new("/openapi.json", Get(OpenApiPage.AnswerAsync, OpenApiPage.Describe)) { ToRead = Permissions.Public },
     ];
 
-    public static IEnumerable<Route> All =>
+    /// <summary>The routes of the core, and those of the given features.</summary>
+    public static IEnumerable<Route> With(IEnumerable<IFeature> features) =>
         [_row, _rows, _table, _tableRows, _tableRow, _tableCopies, _tablePlacement, _tableHolders,
-            .. _fixed, _lease, _lock, _token, _device, _site,
-            _siteChanges, _siteCompare, _member, Document, .. SubscriptionRoutes.All, _problem, _console];
+            .. _fixed, _lease, _lock, _token, _site, _siteChanges, _siteCompare, _member,
+            .. features.SelectMany(feature => feature.Routes), _problem, _console];
 
     /// <summary>Answers a request.</summary>
     public static ValueTask AnswerAsync(Call call)
@@ -233,17 +221,6 @@ internal static class Routes
             }
         }
 
-        if (path.StartsWith(OpenDocument.Root, StringComparison.Ordinal))
-        {
-            OpenDocument.Name(call);
-            return Document.AnswerAsync(call);
-        }
-
-        if (SubscriptionRoutes.Find(path) is { } ofSubscriptions)
-        {
-            return ofSubscriptions.AnswerAsync(call);
-        }
-
         if (path.StartsWith(MemberRoot, StringComparison.Ordinal))
         {
             return _member.AnswerAsync(call);
@@ -264,11 +241,6 @@ internal static class Routes
             return _token.AnswerAsync(call);
         }
 
-        if (path.StartsWith(ForgetDevice.Root, StringComparison.Ordinal))
-        {
-            return _device.AnswerAsync(call);
-        }
-
         if (path.StartsWith(SitePath.Root, StringComparison.Ordinal))
         {
             var end = path.AsSpan(SitePath.Root.Length);
@@ -286,13 +258,22 @@ internal static class Routes
             return _console.AnswerAsync(call);
         }
 
+        foreach (var feature in call.Api.Features)
+        {
+            if (feature.FindRoute(call) is { } ofFeature)
+            {
+                return ofFeature.AnswerAsync(call);
+            }
+        }
+
         if (call.Api.Etcd.Takes(call.Request, path))
         {
             return call.Api.Etcd.AnswerAsync(call, path);
         }
 
-        return call.RefuseAsync(new Problem(
-            ProblemCode.NoSuchResource, $"there is nothing at this path{Configuration.NearestName.Hint(path, All.Select(route => route.Path))}", "path"));
+        var hint = Configuration.NearestName.Hint(path, With(call.Api.Features).Select(route => route.Path));
+        return call.RefuseAsync(
+            new Problem(ProblemCode.NoSuchResource, $"there is nothing at this path{hint}", "path"));
     }
 
     /// <summary>The member that a path names. A name has no letter that would have to be encoded; any other text names nobody.</summary>

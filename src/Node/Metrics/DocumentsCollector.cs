@@ -8,9 +8,9 @@ internal sealed class DocumentsCollector(Rooms rooms) : ICollector
     /// <inheritdoc/>
     public ValueTask CollectAsync(Sheet sheet, CancellationToken cancellation)
     {
-        sheet.Set(Series.DocumentEditors, rooms.Editors);
-        sheet.Count(Series.DocumentFolds, rooms.Meters.Folds.Count);
-        sheet.Count(Series.DocumentBadUpdates, rooms.Meters.BadUpdates.Count);
+        sheet.Set(DocumentSeries.DocumentEditors, rooms.Editors);
+        sheet.Count(DocumentSeries.DocumentFolds, rooms.Meters.Folds.Count);
+        sheet.Count(DocumentSeries.DocumentBadUpdates, rooms.Meters.BadUpdates.Count);
         return default;
     }
 }

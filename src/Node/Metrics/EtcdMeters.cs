@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Metrics;
 /// <summary>Counts calls of etcd's clients by method and status, and measures them. Each method has its place in an array.</summary>
 internal sealed class EtcdMeters(Sheet sheet) : ICollector
 {
-    private readonly Meter?[] _meters = new Meter?[Series.EtcdMethods];
+    private readonly Meter?[] _meters = new Meter?[EtcdCallSeries.Methods];
     private int _watches;
 
     /// <summary>Measures the same under etcd's names; null when nobody asks for those.</summary>
@@ -49,12 +49,12 @@ internal sealed class EtcdMeters(Sheet sheet) : ICollector
     /// <inheritdoc/>
     public ValueTask CollectAsync(Sheet sheet, CancellationToken cancellation)
     {
-        sheet.Set(Series.EtcdWatches, Watches);
+        sheet.Set(EtcdCallSeries.Watches, Watches);
         foreach (var meter in _meters.Skip(1))
         {
             if (meter is { Duration: null })
             {
-                sheet.Set(Series.EtcdStreams, Volatile.Read(ref meter.Streams), meter.Method);
+                sheet.Set(EtcdCallSeries.Streams, Volatile.Read(ref meter.Streams), meter.Method);
             }
         }
 
@@ -79,9 +79,11 @@ internal sealed class EtcdMeters(Sheet sheet) : ICollector
         public string Method => method.Name;
 
         /// <summary>Null for what has no end of its own.</summary>
-        public IHistogram? Duration { get; } = method.IsStream ? null : sheet.Histogram(Series.EtcdDuration, method.Name);
+        public IHistogram? Duration { get; } =
+            method.IsStream ? null : sheet.Histogram(EtcdCallSeries.Duration, method.Name);
 
         public ICounter Counter(StatusCode code) =>
-            Volatile.Read(ref _codes[(int)code]) ?? (_codes[(int)code] = sheet.Counter(Series.EtcdRequests, method.Name, code == StatusCode.Ok ? "OK" : code.ToString()));
+            Volatile.Read(ref _codes[(int)code]) ?? (_codes[(int)code] = sheet.Counter(
+                EtcdCallSeries.Requests, method.Name, code == StatusCode.Ok ? "OK" : code.ToString()));
     }
 }

@@ -84,7 +84,8 @@ internal static class EtcdSeries
 
     private static SeriesDefinition Add(SeriesKind kind, string name, string help, double[] buckets, string[] labels)
     {
-        _all.Add(new SeriesDefinition(kind, name, help, labels, labels.Length == 0 ? 1 : Series.EtcdMethods, buckets));
+        var max = labels.Length == 0 ? 1 : EtcdCallSeries.Methods;
+        _all.Add(new SeriesDefinition(kind, name, help, labels, max, buckets));
         return _all[^1];
     }
 }

@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Metrics;
 /// <summary>Those of the <see cref="EtcdSeries"/> that are read when somebody asks.</summary>
 internal sealed class EtcdSeriesCollector(
     NodeOptions options, IClusterStatus consensus, IStateMachine store, NodeSpace? space, NodeMetrics metrics,
-    TimeProvider time)
+    EtcdMeters meters, TimeProvider time)
     : ICollector
 {
     private long _askedAt = time.GetTimestamp();
@@ -35,7 +35,7 @@ internal sealed class EtcdSeriesCollector(
         sheet.Count(
             EtcdSeries.Failed,
             measures.Proposals[(int)ProposalEnd.Overloaded].Count + measures.Proposals[(int)ProposalEnd.Unknown].Count);
-        sheet.Set(EtcdSeries.Watches, metrics.Etcd.Watches);
+        sheet.Set(EtcdSeries.Watches, meters.Watches);
         sheet.Set(EtcdSeries.Memory, Environment.WorkingSet);
         TellStore(sheet);
         TellNetwork(sheet, status);

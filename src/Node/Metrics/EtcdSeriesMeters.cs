@@ -7,14 +7,11 @@ namespace RaftCluster.Node.Metrics;
 /// <summary>Those of the <see cref="EtcdSeries"/> that are measured as things happen.</summary>
 /// <param name="sheet">Has these series.</param>
 /// <param name="idOf">The label of a member.</param>
-internal sealed class EtcdSeriesMeters(Sheet sheet, Func<string, string> idOf)
+internal sealed class EtcdSeriesMeters(Sheet sheet, Func<string, string> idOf) : IConsensusObserver
 {
     private readonly IHistogram _syncs = sheet.Histogram(EtcdSeries.Syncs);
     private readonly IHistogram _commits = sheet.Histogram(EtcdSeries.Commits);
     private readonly ConcurrentDictionary<RpcMethod, Meter> _methods = new();
-
-    /// <summary>Has these series.</summary>
-    public Sheet Sheet => sheet;
 
     /// <summary>The log was synced.</summary>
     public void Synced(TimeSpan took) => _syncs.Observe(took.TotalSeconds);

@@ -14,11 +14,11 @@ internal sealed class NodeMetrics
 
     private readonly CollectorRegistry _registry = Prometheus.Metrics.NewCustomRegistry();
     private readonly List<ICollector> _collectors = [new RuntimeCollector()];
+    private readonly List<(Sheet Sheet, ICollector Collector)> _featureCollectors = [];
     private readonly AsyncLock _mutex = new();
     private readonly Sheet _sheet;
     private readonly IHistogram _syncs;
     private readonly ICounter _written;
-    private EtcdSeriesCollector? _etcdSeries;
 
     public NodeMetrics()
     {
@@ -30,17 +30,16 @@ internal sealed class NodeMetrics
         _syncs = _sheet.Histogram(Series.LogSyncDuration);
         _written = _sheet.Counter(Series.LogWritten);
         Http = new HttpMeters(_sheet);
-        Etcd = new EtcdMeters(_sheet);
         Reads = new ReadMeters(_sheet);
         Consensus = MeasuresOf(_sheet);
-        _collectors.AddRange([Http, Etcd]);
+        _collectors.Add(Http);
     }
 
     /// <summary>Requests.</summary>
     public HttpMeters Http { get; }
 
-    /// <summary>Calls of etcd's clients.</summary>
-    public EtcdMeters Etcd { get; }
+    /// <summary>Also receives the durations of consensus; null unless a feature publishes them.</summary>
+    public IConsensusObserver? Observer { get; set; }
 
     /// <summary>Reads on their way to a row.</summary>
     public ReadMeters Reads { get; }
@@ -55,18 +54,18 @@ internal sealed class NodeMetrics
     {
         _syncs.Observe(took.TotalSeconds);
         _written.Inc(bytes);
-        Etcd.Also?.Synced(took);
+        Observer?.Synced(took);
     }
 
     /// <summary>From now on a part of the node is asked at each scrape.</summary>
     public void Add(params ReadOnlySpan<ICollector> collectors) => _collectors.AddRange(collectors);
 
-    /// <summary>From now on the <see cref="EtcdSeries"/> are told too.</summary>
-    public void AddEtcdSeries(EtcdSeriesCollector collector)
-    {
-        _etcdSeries = collector;
-        Etcd.Also = new EtcdSeriesMeters(_sheet.Beside(EtcdSeries.All), collector.IdOf);
-    }
+    /// <summary>Adds the metrics of a feature to the page.</summary>
+    /// <returns>The writer for their values.</returns>
+    public Sheet Define(IEnumerable<SeriesDefinition> series) => _sheet.Beside(series);
+
+    /// <summary>Adds the one collector of a writer that <see cref="Define"/> returned.</summary>
+    public void Add(Sheet sheet, ICollector collector) => _featureCollectors.Add((sheet, collector));
 
     /// <summary>The media type of what <see cref="WriteAsync"/> writes.</summary>
     /// <param name="open">Whether as OpenMetrics.</param>
@@ -92,11 +91,11 @@ internal sealed class NodeMetrics
             }
 
             _sheet.End();
-            if (Etcd.Also?.Sheet is { } further)
+            foreach (var (sheet, collector) in _featureCollectors)
             {
-                further.Begin();
-                await _etcdSeries!.CollectAsync(further, limit.Token);
-                further.End();
+                sheet.Begin();
+                await collector.CollectAsync(sheet, limit.Token);
+                sheet.End();
             }
 
             await _registry.CollectAndExportAsTextAsync(
@@ -114,7 +113,7 @@ internal sealed class NodeMetrics
             ApplyTook = took =>
             {
                 applies.Observe(took.TotalSeconds);
-                Etcd.Also?.Applied(took);
+                Observer?.Applied(took);
             },
             SnapshotTook = took => snapshots.Observe(took.TotalSeconds),
             RoundTripsOf = peer =>
@@ -123,7 +122,7 @@ internal sealed class NodeMetrics
                 return took =>
                 {
                     trips.Observe(took.TotalSeconds);
-                    Etcd.Also?.Answered(peer, took);
+                    Observer?.Answered(peer, took);
                 };
             },
         };

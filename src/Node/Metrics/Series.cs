@@ -1,14 +1,12 @@
-using RaftCluster.Node.Subscriptions;
-
 namespace RaftCluster.Node.Metrics;
 
 /// <summary>
-/// Every metric of a node: its name, what it means, what parts it, and into how many parts at most.
+/// Every metric of the core: its name, what it means, what parts it, and into how many parts at most.
 /// docs/reference/metrics.md is held equal to this file, and so is what a node answers.
 /// </summary>
 internal static class Series
 {
-    private static readonly List<SeriesDefinition> _all = [];
+    private static readonly SeriesList _all = [];
 
     /// <summary>The most members a metric is parted by. A larger cluster has more parts, one for each other member.</summary>
     public const int Members = 16;
@@ -21,7 +19,6 @@ internal static class Series
 
     /// <summary>A table is shared by eight at most, but a cluster may know more.</summary>
     private const int Sites = 7;
-    private const int Subscriptions = SubscriptionKeeper.Most;
 
     private static readonly double[] _quick = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.05, 0.25, 1];
     private static readonly double[] _disk = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1, 5];
@@ -102,23 +99,6 @@ internal static class Series
     public static readonly SeriesDefinition FeedLagSeconds = Gauge("raftcluster_feed_reader_lag_seconds", "How long ago the first of those revisions was made.");
     public static readonly SeriesDefinition FeedClosed = Counter("raftcluster_feed_readers_closed_total", "Readers of the change feed that the node closed, by why: too slow, behind the retained history, the node stops, or the token holds no longer.", 4, "reason");
 
-    public static readonly SeriesDefinition DocumentEditors = Gauge(
-        "raftcluster_document_editors", "Editors in the rooms of this node. Only the leader has rooms.");
-
-    public static readonly SeriesDefinition DocumentFolds = Counter(
-        "raftcluster_document_folds_total", "How often an editor's state replaced rows of a document.");
-
-    public static readonly SeriesDefinition DocumentBadUpdates = Counter(
-        "raftcluster_document_bad_updates_total",
-        "Damaged messages of editors, and rows of documents that were skipped because they are no updates.");
-
-    // Devices.
-    public static readonly SeriesDefinition UploadWrites = Counter(
-        "raftcluster_upload_writes_total",
-        "Writes that devices uploaded while this node led, by outcome: applied, or the code of the refusal.",
-        10,
-        "outcome");
-
     // What is kept for clients.
     public static readonly SeriesDefinition Tables = Gauge("raftcluster_tables", "Tables that have rows or ever had, the system's own among them.");
     public static readonly SeriesDefinition Leases = Gauge("raftcluster_leases", "Leases that have not ended.");
@@ -173,48 +153,6 @@ internal static class Series
         3 * (Sites + 1),
         "site",
         "kind");
-    public static readonly SeriesDefinition SubscriptionState = Gauge(
-        "raftcluster_subscription_state",
-        "1 for the state of a subscription: active, paused or lost; leader only.",
-        Subscriptions,
-        "subscription",
-        "state");
-    public static readonly SeriesDefinition SubscriptionLag = Gauge(
-        "raftcluster_subscription_lag_seconds",
-        "The age of the oldest event that a subscription has not finished; leader only.",
-        Subscriptions,
-        "subscription");
-    public static readonly SeriesDefinition SubscriptionBacklog = Gauge(
-        "raftcluster_subscription_lag_revisions",
-        "How many revisions a subscription is behind; leader only.",
-        Subscriptions,
-        "subscription");
-    public static readonly SeriesDefinition SubscriptionFailing = Gauge(
-        "raftcluster_subscription_failing_seconds",
-        "For how long every attempt of a subscription has failed; leader only.",
-        Subscriptions,
-        "subscription");
-    public static readonly SeriesDefinition SubscriptionDeadLetters = Gauge(
-        "raftcluster_subscription_dead_letters",
-        "Events of a subscription whose last attempt failed; leader only.",
-        Subscriptions,
-        "subscription");
-    public static readonly SeriesDefinition SubscriptionHeld = Gauge(
-        "raftcluster_subscription_held_history_seconds",
-        "The age of the history that is held for a subscription; leader only.",
-        Subscriptions,
-        "subscription");
-    public static readonly SeriesDefinition SubscriptionHoldUse = Gauge(
-        "raftcluster_subscription_hold_ratio",
-        "The age of the history that is held for a subscription, as a part of its hold; leader only.",
-        Subscriptions,
-        "subscription");
-    public static readonly SeriesDefinition SubscriptionAttempts = Counter(
-        "raftcluster_subscription_attempts_total",
-        "Attempts to deliver an event of a subscription, by outcome: delivered or failed; leader only.",
-        2 * Subscriptions,
-        "subscription",
-        "outcome");
     public static readonly SeriesDefinition ConflictsFound = Counter("raftcluster_conflicts_total", "Versions of rows whose writers did not know of each other, as the node saw them, by what the table does with them.", 5, "strategy");
     public static readonly SeriesDefinition ConflictsOpen = Gauge("raftcluster_conflicts_open", "Rows that have several versions, until a writer replaces them.");
     public static readonly SeriesDefinition ConflictsLost = Gauge("raftcluster_conflicts_lost", "Versions of rows of shared tables that lost, and are kept.");
@@ -263,13 +201,6 @@ internal static class Series
     public static readonly SeriesDefinition HttpDuration = Histogram("raftcluster_http_request_duration_seconds", "How long a request took to be answered. The change feed, which has no end, is not in it.", _requests, RoutesAndVerbs, "route", "method");
     public static readonly SeriesDefinition HttpInFlight = Gauge("raftcluster_http_requests_in_flight", "Requests that are being answered, readers of the change feed among them.");
 
-    // etcd's API.
-    public const int EtcdMethods = 64;
-    public static readonly SeriesDefinition EtcdRequests = Counter("raftcluster_etcd_requests_total", "Calls of etcd's clients that ended, by method and gRPC's status code; Canceled when the client left before.", 4 * EtcdMethods, "method", "code");
-    public static readonly SeriesDefinition EtcdDuration = Histogram("raftcluster_etcd_request_duration_seconds", "How long a call of an etcd client took to be answered. Streams, which last as long as their clients like, are not in it.", _requests, EtcdMethods, "method");
-    public static readonly SeriesDefinition EtcdStreams = Gauge("raftcluster_etcd_streams", "Streams of etcd's clients that are open, by method.", EtcdMethods, "method");
-    public static readonly SeriesDefinition EtcdWatches = Gauge("raftcluster_etcd_watches", "Watches of etcd's clients. Each stream may have many.");
-
     // Connections.
     public static readonly SeriesDefinition Connections = Gauge("raftcluster_connections", "Connections that are open, by port: http for clients, peer for other nodes.", 2, "port");
     public static readonly SeriesDefinition ConnectionsLimit = Gauge("raftcluster_connections_limit", "How many there may be: then idle ones are closed for new ones.", 2, "port");
@@ -315,21 +246,18 @@ internal static class Series
         ("process_working_set_bytes", "Process working set"),
     ];
 
+    /// <summary>The bucket bounds for durations of requests, in any protocol.</summary>
+    public static double[] RequestBuckets => _requests;
+
     /// <summary>All of them, in the order of this file.</summary>
     public static IReadOnlyList<SeriesDefinition> All => _all;
 
     private static SeriesDefinition Gauge(string name, string help, int most = 1, params string[] labels) =>
-        Add(new SeriesDefinition(SeriesKind.Gauge, name, help, labels, most, []));
+        _all.Gauge(name, help, most, labels);
 
     private static SeriesDefinition Counter(string name, string help, int most = 1, params string[] labels) =>
-        Add(new SeriesDefinition(SeriesKind.Counter, name, help, labels, most, []));
+        _all.Counter(name, help, most, labels);
 
     private static SeriesDefinition Histogram(string name, string help, double[] buckets, int most = 1, params string[] labels) =>
-        Add(new SeriesDefinition(SeriesKind.Histogram, name, help, labels, most, buckets));
-
-    private static SeriesDefinition Add(SeriesDefinition series)
-    {
-        _all.Add(series);
-        return series;
-    }
+        _all.Histogram(name, help, buckets, most, labels);
 }

@@ -18,15 +18,15 @@ internal sealed class SubscriptionsCollector(Func<IEnumerable<SubscriptionStatus
                 SubscriptionState.Paused => "paused",
                 _ => "lost",
             };
-            sheet.Set(Series.SubscriptionState, 1, name, state);
-            sheet.Set(Series.SubscriptionLag, status.Lag.Seconds, name);
-            sheet.Set(Series.SubscriptionBacklog, status.Lag.Revisions, name);
-            sheet.Set(Series.SubscriptionFailing, status.FailingSeconds ?? 0, name);
-            sheet.Set(Series.SubscriptionDeadLetters, status.Dead, name);
-            sheet.Set(Series.SubscriptionHeld, status.Held?.Seconds ?? 0, name);
-            sheet.Set(Series.SubscriptionHoldUse, status.Held is { } held ? held.Seconds / held.LimitSeconds : 0, name);
-            sheet.CountWhileKnown(Series.SubscriptionAttempts, status.Attempts.Delivered, name, "delivered");
-            sheet.CountWhileKnown(Series.SubscriptionAttempts, status.Attempts.Failed, name, "failed");
+            sheet.Set(SubscriptionSeries.State, 1, name, state);
+            sheet.Set(SubscriptionSeries.Lag, status.Lag.Seconds, name);
+            sheet.Set(SubscriptionSeries.Backlog, status.Lag.Revisions, name);
+            sheet.Set(SubscriptionSeries.Failing, status.FailingSeconds ?? 0, name);
+            sheet.Set(SubscriptionSeries.DeadLetters, status.Dead, name);
+            sheet.Set(SubscriptionSeries.Held, status.Held?.Seconds ?? 0, name);
+            sheet.Set(SubscriptionSeries.HoldUse, status.Held is { } held ? held.Seconds / held.LimitSeconds : 0, name);
+            sheet.CountWhileKnown(SubscriptionSeries.Attempts, status.Attempts.Delivered, name, "delivered");
+            sheet.CountWhileKnown(SubscriptionSeries.Attempts, status.Attempts.Failed, name, "failed");
         }
 
         return default;

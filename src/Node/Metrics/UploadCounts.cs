@@ -31,12 +31,12 @@ internal sealed class UploadCounts : ICollector
     /// <inheritdoc/>
     public ValueTask CollectAsync(Sheet sheet, CancellationToken cancellation)
     {
-        sheet.Count(Series.UploadWrites, Volatile.Read(ref _applied), "applied");
-        sheet.Count(Series.UploadWrites, Volatile.Read(ref _outOfStep), "out-of-step");
+        sheet.Count(DeviceSeries.UploadWrites, Volatile.Read(ref _applied), "applied");
+        sheet.Count(DeviceSeries.UploadWrites, Volatile.Read(ref _outOfStep), "out-of-step");
         foreach (var kind in _kinds)
         {
             var code = JsonNamingPolicy.KebabCaseLower.ConvertName(kind.ToString());
-            sheet.Count(Series.UploadWrites, Volatile.Read(ref _refused[(int)kind]), code);
+            sheet.Count(DeviceSeries.UploadWrites, Volatile.Read(ref _refused[(int)kind]), code);
         }
 
         return default;

@@ -6,8 +6,10 @@ namespace RaftCluster.Node.Retention;
 internal static class Compaction
 {
     /// <summary>The oldest revision that a policy keeps of what can be read, with what others hold.</summary>
-    public static long FloorOf(IRowReader rows, RetentionPolicy policy, DateTimeOffset now, bool isDiskLow = false) =>
-        HeldHistory.Of(rows, HeldHistory.FloorOf(rows, policy, now), now, isDiskLow, policy.SiteBacklog).Floor;
+    public static long FloorOf(
+        IRowReader rows, IEnumerable<IHistoryHolder> holders, RetentionPolicy policy, DateTimeOffset now,
+        bool isDiskLow = false) =>
+        HeldHistory.Of(rows, holders, HeldHistory.FloorOf(rows, policy, now), now, isDiskLow, policy.SiteBacklog).Floor;
 
     /// <summary>Drops what is older than a revision; nothing when that was dropped already.</summary>
     /// <param name="revision">The oldest revision that stays readable, at least 1.</param>

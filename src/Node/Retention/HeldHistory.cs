@@ -1,7 +1,6 @@
 using RaftCluster.Node.Changes;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Sites;
-using RaftCluster.Node.Subscriptions;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Retention;
@@ -13,12 +12,14 @@ internal sealed record HeldHistory(long Floor, IReadOnlyList<string> By)
 {
     /// <summary>Lowers a floor to what is held. Each holder has a limit of age, and none holds on a low disk.</summary>
     /// <param name="rows">A view.</param>
+    /// <param name="features">The features that hold history.</param>
     /// <param name="floor">The floor that is asked for.</param>
     /// <param name="now">The cluster's time.</param>
     /// <param name="isDiskLow">Whether a voter's disk is low.</param>
     /// <param name="siteBacklog">For how long other sites hold history; null where they do not.</param>
     public static HeldHistory Of(
-        IRowReader rows, long floor, DateTimeOffset now, bool isDiskLow, TimeSpan? siteBacklog = null)
+        IRowReader rows, IEnumerable<IHistoryHolder> features, long floor, DateTimeOffset now, bool isDiskLow,
+        TimeSpan? siteBacklog = null)
     {
         if (isDiskLow)
         {
@@ -31,15 +32,13 @@ internal sealed record HeldHistory(long Floor, IReadOnlyList<string> By)
             lowest = Keep(unconfirmed, backlog);
         }
 
-        foreach (var subscription in SubscriptionRow.Names(rows).Select(name => SubscriptionRow.Find(rows, name)!))
+        foreach (var hold in features.SelectMany(feature => feature.HoldsIn(rows)))
         {
-            // The oldest event needs its row as it was before. A lost subscription needs nothing.
-            var next = subscription.ReadProgress(rows).Next;
-            var kept = EventRenderer.Has(rows, next) ? Keep(next - 1, subscription.Definition.Hold) : floor;
+            var kept = hold.OldestNeeded is { } oldest ? Keep(oldest, hold.MaxAge) : floor;
             if (kept < floor)
             {
                 lowest = Math.Min(lowest, kept);
-                holders.Add(subscription.Name);
+                holders.Add(hold.Name);
             }
         }
 

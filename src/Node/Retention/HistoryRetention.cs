@@ -39,6 +39,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(5);
 
     private readonly RetentionPolicy _policy;
+    private readonly IReadOnlyList<IHistoryHolder> _holders;
     private readonly long _most;
     private readonly IConsensus _consensus;
     private readonly IStateMachine _store;
@@ -58,6 +59,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
 
     /// <summary>Begins.</summary>
     /// <param name="policy">How much history is kept.</param>
+    /// <param name="holders">The features that hold history beyond the policy.</param>
     /// <param name="rate">The most versions and changes removed in a second.</param>
     /// <param name="consensus">The port to agreement.</param>
     /// <param name="store">The rows.</param>
@@ -68,6 +70,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
     /// <param name="fail">Ends the process when the rows can't be read; <see cref="IConsensus.Fail"/> when null.</param>
     public HistoryRetention(
         RetentionPolicy policy,
+        IReadOnlyList<IHistoryHolder> holders,
         int rate,
         IConsensus consensus,
         IStateMachine store,
@@ -80,6 +83,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         _budget = budget ?? new DiskBudget();
         (_policy, _consensus, _store, _time, _logger) = (policy, consensus, store, time, logger);
         _fail = fail ?? consensus.Fail;
+        _holders = holders;
         _room = room;
         _givenAt = time.GetTimestamp();
         _most = Math.Max(1, (long)(rate * Step.TotalSeconds));
@@ -146,7 +150,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
     {
         using var view = _store.Read();
         var floor = Compaction.FloorOf(
-            view, _policy, _time.GetUtcNow(), HeldHistory.IsDiskLow(_consensus, _room?.Invoke()));
+            view, _holders, _policy, _time.GetUtcNow(), HeldHistory.IsDiskLow(_consensus, _room?.Invoke()));
         return floor > view.OldestRevision ? floor : null;
     }
 

@@ -42,7 +42,7 @@ public sealed class DocumentLimitTests : IAsyncLifetime
         {
             await editor.SaveAsync(Updates.Insert(2, 0, 1_700_000));
             await editor.SaveAsync(Updates.Insert(3, 0, 1_700_000));
-            while (_node.Services.Rooms.Meters.Folds.Count == 0)
+            while (_node.Rooms.Meters.Folds.Count == 0)
             {
                 await editor.SaveAsync(Updates.Insert(1, length++));
             }

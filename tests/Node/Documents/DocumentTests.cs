@@ -76,7 +76,7 @@ public sealed class DocumentTests : IAsyncLifetime
         await editors.WaitForExitAsync(TestContext.Current.CancellationToken);
 
         Assert.True(editors.ExitCode == 0, complaints);
-        Assert.Equal(0, _leader.Services.Rooms.Meters.BadUpdates.Count);
+        Assert.Equal(0, _leader.Rooms.Meters.BadUpdates.Count);
     }
 
     [Fact]
@@ -89,7 +89,7 @@ public sealed class DocumentTests : IAsyncLifetime
 
         await Eventually.HoldsAsync("the row", TimeSpan.FromMinutes(1), async () => await CountAsync() == 1);
         await Eventually.HoldsAsync("no readers", () => _leader.Feeds.Readers + _follower.Feeds.Readers == 0);
-        Assert.Equal(0, _leader.Services.Rooms.Editors);
+        Assert.Equal(0, _leader.Rooms.Editors);
     }
 
     [Fact]
@@ -194,7 +194,7 @@ public sealed class DocumentTests : IAsyncLifetime
         Assert.Equal(4410, await ada.ClosedAsync());
 
         // A stopped room has had the outcome of its last write.
-        await _leader.Services.Rooms.StopAsync();
+        await _leader.Rooms.StopAsync();
         Assert.Equal(0, await CountAsync());
     }
 
@@ -235,7 +235,7 @@ public sealed class DocumentTests : IAsyncLifetime
 
         using var ada = await TestEditor.OpenAsync(_leader);
         var typed = 0;
-        while (_leader.Services.Rooms.Meters.Folds.Count == 0)
+        while (_leader.Rooms.Meters.Folds.Count == 0)
         {
             await ada.SaveAsync(Updates.Insert(2, typed++));
         }
@@ -257,7 +257,7 @@ public sealed class DocumentTests : IAsyncLifetime
         await _leader.SendAsync("PUT", $"{Rows}/plan%23c", $$"""{"updates":["{{Convert.ToBase64String(update)}}"]}""");
 
         await editor.SeeAsync(update);
-        Assert.Equal(2, _leader.Services.Rooms.Meters.BadUpdates.Count);
+        Assert.Equal(2, _leader.Rooms.Meters.BadUpdates.Count);
     }
 
     [Fact]
@@ -296,7 +296,7 @@ public sealed class DocumentTests : IAsyncLifetime
         await bob.SaveAsync(Updates.Insert(2, 0));
         await ada.SeeAsync(Updates.Insert(2, 0));
         var typed = 0;
-        while (east.Services.Rooms.Meters.Folds.Count == 0)
+        while (east.Rooms.Meters.Folds.Count == 0)
         {
             await ada.SaveAsync(Updates.Insert(1, typed++));
         }

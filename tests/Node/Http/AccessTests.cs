@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Auditing;
 using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Host;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Security;
 using RaftCluster.Tests.EndToEnd.Cluster;
@@ -78,11 +79,12 @@ public sealed partial class AccessTests : IDisposable
         }
 
         var ofSite = await MakeAsync(node, "elsewhere", """{"role":"site"}""");
-        var routed = Routes.All.SelectMany(route => route.Verbs.Select(verb => $"{verb.Verb} {route.Path}"));
+        var routed = NodeFeatures.AllRoutes
+            .SelectMany(route => route.Verbs.Select(verb => $"{verb.Verb} {route.Path}"));
         string[] withoutHead = ["GET /v1/snapshot", "GET /v1/sites/{name}/changes", "GET /v1/documents/{table}/{name}"];
         var heads = _needed.Keys.Where(key => key.StartsWith("GET ", StringComparison.Ordinal)).Except(withoutHead);
         Assert.Equal(_needed.Keys.Concat(heads.Select(key => $"HEAD {key[4..]}")).Order(), routed.Order());
-        foreach (var route in Routes.All)
+        foreach (var route in NodeFeatures.AllRoutes)
         {
             foreach (var verb in route.Verbs.Select(each => each.Verb))
             {

@@ -1,6 +1,6 @@
 using System.Text.Json;
 using System.Text.RegularExpressions;
-using RaftCluster.Node.Http;
+using RaftCluster.Node.Host;
 using RaftCluster.Node.Http.OpenApi;
 
 namespace RaftCluster.Tests.Node.Http;
@@ -8,7 +8,7 @@ namespace RaftCluster.Tests.Node.Http;
 /// <summary>The generated OpenAPI document, as a client reads it.</summary>
 internal static class ApiDocument
 {
-    public static JsonElement Root { get; } = JsonElement.Parse(OpenApiDocument.Generate(Routes.All));
+    public static JsonElement Root { get; } = JsonElement.Parse(OpenApiDocument.Generate(NodeFeatures.AllRoutes));
 
     public static (string Verb, string Path, JsonElement Json)[] Operations { get; } =
     [

@@ -106,7 +106,7 @@ public sealed class DescribedAnswerTests
         const string Path = "/v1/subscriptions/s";
         await using var node = await ApiTour.StartAsync();
         node.Consensus.EntryTime = () => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() * 1000;
-        node.Services.Subscriptions.Pusher = new Subscriptions.TestPusher();
+        node.Subscriptions.Pusher = new Subscriptions.TestPusher();
         await CheckAsync(
             node, new("201", "PUT", "/v1/subscriptions/p", """{"prefix":"p","push":{"url":"https://a.example"}}"""));
         node.Consensus.StateVersion = RaftCluster.StateMachine.EntryFormats.OfSubscriptionInfo;

@@ -1,6 +1,7 @@
 using System.Text.Json;
 using RaftCluster.Node;
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Host;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Http.OpenApi;
 using RaftCluster.Tests.Architecture;
@@ -18,7 +19,8 @@ public sealed class OpenApiTests
             .SelectMany(path => path.Value.EnumerateObject()
                 .Where(verb => verb.Name != "parameters")
                 .Select(verb => $"{verb.Name.ToUpperInvariant()} {path.Name}"));
-        var routed = Routes.All.SelectMany(route => route.Verbs.Select(verb => $"{verb.Verb} {route.Path}"));
+        var routed = NodeFeatures.AllRoutes
+            .SelectMany(route => route.Verbs.Select(verb => $"{verb.Verb} {route.Path}"));
 
         Assert.Equal(routed.Order(StringComparer.Ordinal), written.Order(StringComparer.Ordinal));
     }
@@ -123,7 +125,7 @@ public sealed class OpenApiTests
 
         var answer = await node.GetAsync("/openapi.json");
 
-        Assert.Equal(0, OpenApiCommand.Run([], printed, TextWriter.Null));
+        Assert.Equal(0, OpenApiCommand.Run([], NodeFeatures.AllRoutes, printed, TextWriter.Null));
         Assert.Equal(printed.ToArray(), answer.Bytes);
         Assert.Equal(("application/json", "3.1.0"), (answer["Content-Type"], answer.Json.GetProperty("openapi").GetString()));
     }
@@ -133,7 +135,7 @@ public sealed class OpenApiTests
     {
         using var error = new StringWriter();
 
-        Assert.Equal(ExitCode.Usage, OpenApiCommand.Run(["api.json"], Stream.Null, error));
+        Assert.Equal(ExitCode.Usage, OpenApiCommand.Run(["api.json"], NodeFeatures.AllRoutes, Stream.Null, error));
         Assert.Contains("standard output", error.ToString(), StringComparison.Ordinal);
     }
 

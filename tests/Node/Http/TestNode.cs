@@ -12,11 +12,13 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Writes;
 using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Diagnosis;
+using RaftCluster.Node.Documents;
 using RaftCluster.Node.Host;
 using RaftCluster.Node.Leaderless;
 using RaftCluster.Node.Leases;
 using RaftCluster.Node.Security;
 using RaftCluster.Node.Space;
+using RaftCluster.Node.Subscriptions;
 using RaftCluster.StateMachine.Storage;
 using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Retention;
@@ -233,6 +235,10 @@ internal sealed class TestNode : IAsyncDisposable
 
     /// <summary>The parts that requests use, for a test that asks without HTTP.</summary>
     public NodeServices Services => _server.Node;
+
+    public SubscriptionKeeper Subscriptions => Services.Get<SubscriptionKeeper>();
+
+    public Rooms Rooms => Services.Get<Rooms>();
 
     /// <summary>Stops to listen, and finishes what is under way.</summary>
     public Task StopGentlyAsync(CancellationToken cancellation) => _server.StopAsync(cancellation);

@@ -3,6 +3,7 @@ using System.Text;
 using System.Text.RegularExpressions;
 using RaftCluster.Node.Backups;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Host;
 using RaftCluster.Node.Metrics;
 using RaftCluster.Tests.Architecture;
 using RaftCluster.Tests.EndToEnd.Cluster;
@@ -28,7 +29,7 @@ public sealed partial class SeriesTests
         var scrape = await Scrape.OfAsync(node);
 
         Assert.Equal(
-            Series.All.Select(series => (series.Name, Kind: KindOf(series), series.Help)).Concat(
+            NodeFeatures.AllSeries.Select(series => (series.Name, Kind: KindOf(series), series.Help)).Concat(
                 Series.OfTheLibrary.Select(series => (series.Name, Kind: scrape.Types[series.Name], series.Help))).Order(),
             scrape.Types.Select(type => (Name: type.Key, Kind: type.Value, Help: scrape.Help[type.Key])).Order());
     }
@@ -36,7 +37,7 @@ public sealed partial class SeriesTests
     [Fact]
     public void Names_and_units_are_as_Prometheus_has_them()
     {
-        Assert.All(Series.All, series =>
+        Assert.All(NodeFeatures.AllSeries, series =>
         {
             Assert.Matches(Name(), series.Name);
             Assert.Equal(series.Kind == SeriesKind.Counter, series.Name.EndsWith("_total", StringComparison.Ordinal));
@@ -45,19 +46,19 @@ public sealed partial class SeriesTests
             Assert.All(series.Labels, label => Assert.Matches(Label(), label));
             Assert.Equal(series.Labels.Length == 0, series.Most == 1 && !series.Name.EndsWith("_info", StringComparison.Ordinal));
         });
-        Assert.All(Series.All.Where(series => series.Kind == SeriesKind.Histogram), series =>
+        Assert.All(NodeFeatures.AllSeries.Where(series => series.Kind == SeriesKind.Histogram), series =>
         {
             Assert.EndsWith("_seconds", series.Name, StringComparison.Ordinal);
             Assert.InRange(series.Buckets.Length, 5, 12);
             Assert.Equal(series.Buckets.Order(), series.Buckets);
         });
-        Assert.Distinct(Series.All.Select(series => series.Name));
+        Assert.Distinct(NodeFeatures.AllSeries.Select(series => series.Name));
     }
 
     [Fact]
     public async Task There_are_no_more_of_them_than_the_file_says_whatever_clients_ask()
     {
-        var most = Series.All.Sum(series => series.MostSeries);
+        var most = NodeFeatures.AllSeries.Sum(series => series.MostSeries);
         Assert.True(most <= MostSeries + OfSubscriptions, $"{most} series");
 
         await using var node = await BusyNodeAsync();
@@ -71,7 +72,7 @@ public sealed partial class SeriesTests
         }
 
         var scrape = await Scrape.OfAsync(node);
-        Assert.All(Series.All, series => Assert.InRange(scrape.Count(series.Name), 1, series.MostSeries));
+        Assert.All(NodeFeatures.AllSeries, series => Assert.InRange(scrape.Count(series.Name), 1, series.MostSeries));
         Assert.InRange(scrape.Series.Count, 200, 1000);
     }
 
@@ -90,7 +91,7 @@ public sealed partial class SeriesTests
     {
         var page = Path.Combine(Repository.Root, "docs/reference/metrics.md");
         var text = new StringBuilder();
-        foreach (var series in Series.All)
+        foreach (var series in NodeFeatures.AllSeries)
         {
             text.Append(CultureInfo.InvariantCulture, $"| `{series.Name}` | {KindOf(series)} | {string.Join(", ", series.Labels.Select(label => $"`{label}`"))} | {series.Help} |\n");
         }

@@ -21,7 +21,7 @@ public sealed class HistoryKeeperTests
 
         var time = new QuickTime();
         await using var keeper = new HistoryRetention(
-            new RetentionPolicy(null, 3), 1000, node.Consensus, node.Store, time, NullLogger.Instance);
+            new RetentionPolicy(null, 3), [], 1000, node.Consensus, node.Store, time, NullLogger.Instance);
 
         await Eventually.HoldsAsync("the history is swept", () => keeper.Swept == 7);
         Assert.Equal(7, node.Store.Oldest());
@@ -43,7 +43,7 @@ public sealed class HistoryKeeperTests
 
         var time = new QuickTime();
         await using var keeper = new HistoryRetention(
-            new RetentionPolicy(null, 3), 1000, follower.Consensus, follower.Store, time, NullLogger.Instance);
+            new RetentionPolicy(null, 3), [], 1000, follower.Consensus, follower.Store, time, NullLogger.Instance);
 
         await time.TicksAsync(20);
         Assert.Equal(0, follower.Store.Oldest());

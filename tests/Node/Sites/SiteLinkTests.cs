@@ -104,8 +104,9 @@ public sealed class SiteLinkTests
         using (var rows = eu.Store.Read())
         {
             var policy = new RetentionPolicy(TimeSpan.FromDays(1), null) { SiteBacklog = TimeSpan.FromDays(7) };
-            Assert.InRange(Compaction.FloorOf(rows, policy, DateTimeOffset.UtcNow.AddDays(6)), 0, cut);
-            Assert.Equal(rows.Position.Revision, Compaction.FloorOf(rows, policy, DateTimeOffset.UtcNow.AddDays(8)));
+            Assert.InRange(Compaction.FloorOf(rows, [], policy, DateTimeOffset.UtcNow.AddDays(6)), 0, cut);
+            Assert.Equal(
+                rows.Position.Revision, Compaction.FloorOf(rows, [], policy, DateTimeOffset.UtcNow.AddDays(8)));
         }
 
         await eu.Consensus.ProposeAsync(EntryCodec.EncodeTransaction(Compaction.Of(cut + 3)), default, TestContext.Current.CancellationToken);

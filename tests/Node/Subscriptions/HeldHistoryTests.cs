@@ -31,10 +31,11 @@ public sealed class HeldHistoryTests
         await using var node = await BehindAsync();
         using var rows = node.Store.Read();
         var (policy, now) = (new RetentionPolicy(null, Revisions: 0), DateTimeOffset.UtcNow);
+        var holders = node.Services.HistoryHolders;
 
-        Assert.Equal(2, Compaction.FloorOf(rows, policy, now.AddHours(95)));
-        Assert.Equal(4, Compaction.FloorOf(rows, policy, now.AddHours(97)));
-        Assert.Equal(4, Compaction.FloorOf(rows, policy, now, isDiskLow: true));
+        Assert.Equal(2, Compaction.FloorOf(rows, holders, policy, now.AddHours(95)));
+        Assert.Equal(4, Compaction.FloorOf(rows, holders, policy, now.AddHours(97)));
+        Assert.Equal(4, Compaction.FloorOf(rows, holders, policy, now, isDiskLow: true));
     }
 
     [Fact]

@@ -21,7 +21,7 @@ public sealed class LargeEventTests
     {
         var (pusher, cancellation) = (new TestPusher(), TestContext.Current.CancellationToken);
         await using var node = await TestNode.LeaderAsync();
-        node.Services.Subscriptions.Pusher = pusher;
+        node.Subscriptions.Pusher = pusher;
         await node.SubscribeAsync(Push);
         var deliveries = await pusher.NextAsync();
         foreach (var key in "abcd")
@@ -51,7 +51,7 @@ public sealed class LargeEventTests
     {
         var (pusher, cancellation) = (new TestPusher(), TestContext.Current.CancellationToken);
         await using var node = await TestNode.LeaderAsync();
-        node.Services.Subscriptions.Pusher = new FailsOnce(pusher);
+        node.Subscriptions.Pusher = new FailsOnce(pusher);
         await node.SubscribeAsync(Push);
         await node.PutAsync("a", "1");
 
@@ -87,7 +87,7 @@ public sealed class LargeEventTests
         var (pusher, cancellation) = (new TestPusher(), TestContext.Current.CancellationToken);
         await using var node = await TestNode.LeaderAsync();
         using var others = node.Services.Budgets.SubscriptionEvents.Open();
-        node.Services.Subscriptions.Pusher = pusher;
+        node.Subscriptions.Pusher = pusher;
         await node.SubscribeAsync(Push);
         var deliveries = await pusher.NextAsync();
 
@@ -110,7 +110,7 @@ public sealed class LargeEventTests
     {
         var (pusher, cancellation) = (new TestPusher(), TestContext.Current.CancellationToken);
         await using var node = await TestNode.LeaderAsync();
-        node.Services.Subscriptions.Pusher = pusher;
+        node.Subscriptions.Pusher = pusher;
         await node.ExpectAsync(201, "PUT", "/v1/subscriptions/hangs", Push);
         await node.SubscribeAsync();
         var deliveries = await pusher.NextAsync();
@@ -133,7 +133,7 @@ public sealed class LargeEventTests
         var (leader, follower) = await TestNode.PairAsync();
         await using var first = leader;
         await using var second = follower;
-        var keeper = leader.Services.Subscriptions;
+        var keeper = leader.Subscriptions;
         await leader.SubscribeAsync("{\"claimFor\":\"1h\"}");
         await leader.PutAsync("a", Long);
         // Without memory the take uses up a claim's number before it waits, which shows that it has arrived.

@@ -70,7 +70,7 @@ public sealed class SubscriptionAccessTests : IDisposable
     {
         var (audit, pusher) = (AuditLog.Of(_folder.Path, "n1"), new TestPusher());
         await using var node = await TestNode.LeaderAsync(audit: audit);
-        node.Services.Subscriptions.Pusher = pusher;
+        node.Subscriptions.Pusher = pusher;
         var proposed = new ConcurrentQueue<ReadOnlyMemory<byte>>();
         node.Consensus.Proposing = proposed.Enqueue;
 

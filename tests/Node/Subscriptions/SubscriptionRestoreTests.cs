@@ -23,7 +23,7 @@ public sealed class SubscriptionRestoreTests : IAsyncLifetime
     {
         _node = await TestNode.LeaderAsync();
         _node.Consensus.StateVersion = EntryFormats.OfSubscriptionInfo;
-        _node.Services.Subscriptions.Pusher = new TestPusher();
+        _node.Subscriptions.Pusher = new TestPusher();
     }
 
     public async ValueTask DisposeAsync()

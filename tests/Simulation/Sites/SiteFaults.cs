@@ -103,7 +103,8 @@ internal sealed class SiteFaults(LinkedSites sites, SharedHistory history, SiteC
         {
             using var rows = leader.Store.Read();
             var policy = new RetentionPolicy(TimeSpan.FromSeconds(1), null) { SiteBacklog = sites.Backlog };
-            var floor = Compaction.FloorOf(rows, policy, leader.Process!.Time.GetUtcNow());
+            var floor = Compaction.FloorOf(
+                rows, leader.Process!.HistoryHolders, policy, leader.Process.Time.GetUtcNow());
             var compaction = EntryCodec.EncodeTransaction(Compaction.Of(Math.Max(1, floor)));
             _world.Start(() => leader.Process.Consensus
                 .ProposeAsync(compaction, Durability.Quorum, CancellationToken.None).AsTask());

@@ -5,6 +5,7 @@ using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Host;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Leases;
+using RaftCluster.Node.Retention;
 using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Simulation.Sites;
@@ -34,6 +35,8 @@ internal sealed class SiteProcess : ILoggerFactory, ILogger
 
     public Dispatcher Dispatcher { get; private set; } = null!;
 
+    public IReadOnlyList<IHistoryHolder> HistoryHolders { get; private set; } = [];
+
     /// <summary>For each open request, what its sender notices of a crash.</summary>
     public List<Action> Resets { get; } = [];
 
@@ -61,6 +64,7 @@ internal sealed class SiteProcess : ILoggerFactory, ILogger
         var server = await NodeHost.StartApiAsync(
             options, site.History, Consensus, store, leases, backups, static () => null, this, Time);
         server.Node.LongReads.Milliseconds = static () => 0;
+        HistoryHolders = server.Node.HistoryHolders;
         Dispatcher = new Dispatcher((HttpServices)server.Node);
     }
 

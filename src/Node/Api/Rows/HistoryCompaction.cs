@@ -1,5 +1,4 @@
 using RaftCluster.Node.Retention;
-using RaftCluster.Node.Subscriptions;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
@@ -22,7 +21,12 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
     /// Lowers a floor that a client asks for to what subscriptions hold. Other sites hold nothing against it.
     /// </summary>
     public static HeldHistory Hold(NodeServices node, IRowReader rows, long floor) => HeldHistory.Of(
-        rows, floor, node.Consensus.Clock.GetUtcNow(), HeldHistory.IsDiskLow(node.Consensus, node.Space?.Look()));
+        rows, node.HistoryHolders, floor, node.Consensus.Clock.GetUtcNow(),
+        HeldHistory.IsDiskLow(node.Consensus, node.Space?.Look()));
+
+    /// <summary>Saves the positions of all readers, so that <see cref="Hold"/> sees how far they have read.</summary>
+    public static Task SavePositionsAsync(NodeServices node, CancellationToken cancellation) =>
+        Task.WhenAll(node.HistoryHolders.Select(holder => holder.SavePositionsAsync(cancellation)));
 
     /// <summary>Refuses arguments that do not go together.</summary>
     public static Problem? Check(long revision, TimeSpan? age, bool raises) => (revision > 0, age is not null) switch
@@ -39,7 +43,7 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
     public override async ValueTask<Decision> DecideAsync(
         RequestContext request, IdempotencyOptions? key, Deadline deadline)
     {
-        await request.Node.Subscriptions.SavePositionsAsync(deadline.Token);
+        await SavePositionsAsync(request.Node, deadline.Token);
         return await base.DecideAsync(request, key, deadline);
     }
 
@@ -54,7 +58,7 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
         using var rows = request.Node.Store.Read();
         var now = request.Node.Consensus.Clock.GetUtcNow();
         var floor = age is null ? revision : HeldHistory.FloorOf(rows, new RetentionPolicy(age, null), now);
-        if (!isForced && floor > rows.Position.Revision && SubscriptionRow.Names(rows) is [_, ..] names)
+        if (!isForced && floor > rows.Position.Revision && ReaderNames(request.Node, rows) is [_, ..] names)
         {
             return Plan.Refuse(new Problem(
                 ProblemCode.Conflict,
@@ -75,4 +79,7 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
             new Result.Compacted(outcome.Revision, compacted.Floor, _heldBy),
         _ => throw new InvariantException($"no answer for {outcome}"),
     };
+
+    private static List<string> ReaderNames(NodeServices node, IRowReader rows) =>
+        [.. node.HistoryHolders.SelectMany(holder => holder.HoldsIn(rows)).Select(hold => hold.Name)];
 }

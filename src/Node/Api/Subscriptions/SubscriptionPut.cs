@@ -166,7 +166,7 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
             return null;
         }
 
-        var refusal = node.Subscriptions.Pusher is { } pusher
+        var refusal = node.Get<SubscriptionKeeper>().Pusher is { } pusher
             ? pusher.Refuse(push.Target)
             : "this node sends no webhooks";
         if (refusal is not null)

@@ -16,7 +16,7 @@ internal static class SubscriptionRequests
     /// <summary>Lists the subscriptions that the caller may see.</summary>
     public static ValueTask ListAsync(RequestContext request) => LeaderPath.RunAsync(request, async (_, cancellation) =>
     {
-        var keeper = request.Node.Subscriptions;
+        var keeper = request.Node.Get<SubscriptionKeeper>();
         if (!await keeper.LeadsAsync(proves: true, cancellation))
         {
             return null;
@@ -27,7 +27,7 @@ internal static class SubscriptionRequests
         var found = await Task.WhenAll(allowed.Select(one => StatusAsync(one, cancellation).AsTask()));
         request.IsFresh = found.All(static one => one is not null) && await keeper.LeadsAsync(false, cancellation);
         var items = found.Select(static one => one!.Status).OrderBy(static one => one.Name, StringComparer.Ordinal);
-        return request.IsFresh ? new Result.SubscriptionsListed([.. items]) : null;
+        return request.IsFresh ? new SubscriptionsListed([.. items]) : null;
     });
 
     public static ValueTask ShowAsync(RequestContext request, string name) => RunAsync(
@@ -129,7 +129,7 @@ internal static class SubscriptionRequests
         bool proves = false,
         bool isReadOnly = false)
     {
-        var keeper = request.Node.Subscriptions;
+        var keeper = request.Node.Get<SubscriptionKeeper>();
         return LeaderPath.RunAsync(request, DecideAsync, body);
 
         async ValueTask<Result?> DecideAsync(RequestContext asked, CancellationToken cancellation)
@@ -157,7 +157,7 @@ internal static class SubscriptionRequests
         new(new Problem(ProblemCode.Overloaded, detail) { Retryable = true });
 
     /// <summary>The position that is shown is saved, so that no election sets it back.</summary>
-    private static async ValueTask<Result.SubscriptionFound?> StatusAsync(
+    private static async ValueTask<SubscriptionFound?> StatusAsync(
         Subscription subscription, CancellationToken cancellation)
     {
         await subscription.CatchUpAsync(cancellation);
@@ -189,11 +189,11 @@ internal static class SubscriptionRequests
             else if (isFull || renderer.Denied > 0)
             {
                 return items.Count > 0
-                    ? new Result.LettersListed(items, Next: items[^1].Id)
+                    ? new LettersListed(items, Next: items[^1].Id)
                     : Overloaded("events on their way take all the memory for them");
             }
         }
 
-        return new Result.LettersListed(items, Next: null);
+        return new LettersListed(items, Next: null);
     }
 }

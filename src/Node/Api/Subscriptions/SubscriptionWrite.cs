@@ -57,12 +57,12 @@ internal abstract class SubscriptionWrite(string name) : Write
     public override Result Conclude(RequestContext request, Outcome outcome)
     {
         // The leader serves it at once, and not only at its next look.
-        _ = request.Node.Subscriptions.TryFind(name, out _);
+        _ = request.Node.Get<SubscriptionKeeper>().TryFind(name, out _);
         return outcome switch
         {
             Outcome.Transacted { Results: [_, OperationResult.Deleted, ..] } => new Result.Deleted(outcome.Revision),
             Outcome.Transacted { Results: [_, var first, ..] and [.., OperationResult.Got { Row: { } row }] } =>
-                new Result.SubscriptionDefined(outcome.Revision, name, row)
+                new SubscriptionDefined(outcome.Revision, name, row)
                 {
                     IsNew = first is OperationResult.Written { Version: 1 },
                     Secret = ShownKey is null || request.IsReplayed ? null : PushSecrets.Show(ShownKey),

@@ -62,7 +62,7 @@ internal static class WorkerRequests
                 var left = wait - node.Time.GetElapsedTime(begun);
                 if (left <= TimeSpan.Zero || node.Health.Ending.IsCancellationRequested)
                 {
-                    return new Result.EventsTaken(Delivery: null, default, found.IsPaused);
+                    return new EventsTaken(Delivery: null, default, found.IsPaused);
                 }
 
                 using var timer = new CancellationTokenSource(left, node.Time);
@@ -119,7 +119,7 @@ internal static class WorkerRequests
             }
 
             request.MayBeDone = true;
-            return await found.SaveAsync(cancellation) ? new Result.ClaimKept(claim, open, Until: null) : null;
+            return await found.SaveAsync(cancellation) ? new ClaimKept(claim, open, Until: null) : null;
         }
     }
 
@@ -143,7 +143,7 @@ internal static class WorkerRequests
             }
 
             return found.Change(ledger => ledger.Extend(claim)) is > 0 and var open
-                ? new Result.ClaimKept(claim, open, found.Definition.ClaimFor)
+                ? new ClaimKept(claim, open, found.Definition.ClaimFor)
                 : Conflict($"claim {claim} has ended: it ran out, or all its events are settled");
         }
     }
@@ -159,7 +159,7 @@ internal static class WorkerRequests
 
         // The worker's time begins now. If a slow save has used it up, another worker may have the events.
         return subscription.Change(ledger => ledger.Extend(delivery.Claim)) > 0
-            ? new Result.EventsTaken(delivery, subscription.Definition.ClaimFor, IsPaused: false)
+            ? new EventsTaken(delivery, subscription.Definition.ClaimFor, IsPaused: false)
             : null;
     }
 

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Metrics;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
@@ -41,13 +42,13 @@ internal sealed class UploadWrite(UploadInput input) : Write
         request.IsReplayed |= uploaded.State == UploadState.Replayed;
         if (!request.IsReplayed)
         {
-            request.Node.Uploads.Count(input.Writes.Length, uploaded);
+            request.Node.Get<UploadCounts>().Count(input.Writes.Length, uploaded);
         }
 
         return uploaded.State switch
         {
-            UploadState.Applied => new Result.Uploaded(outcome.Revision, input.Writes, uploaded.Refused),
-            UploadState.Replayed => new Result.Uploaded(uploaded.FirstRevision, input.Writes, uploaded.Refused),
+            UploadState.Applied => new Uploaded(outcome.Revision, input.Writes, uploaded.Refused),
+            UploadState.Replayed => new Uploaded(uploaded.FirstRevision, input.Writes, uploaded.Refused),
             _ => new Result.Refused(OutOfStep(uploaded) with { Revision = outcome.Revision }),
         };
     }

@@ -99,7 +99,7 @@ internal sealed class KeyValueService(
             return late;
         }
 
-        await api.Subscriptions.SavePositionsAsync(call.Aborted);
+        await HistoryCompaction.SavePositionsAsync(api, call.Aborted);
         long floor;
         using (var rows = reads.Read())
         {

@@ -7,6 +7,7 @@ using RaftCluster.Node.Changes;
 using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Rows;
 using RaftCluster.Node.Etcd.Wire;
+using RaftCluster.Node.Metrics;
 
 namespace RaftCluster.Node.Etcd.Watches;
 
@@ -90,7 +91,7 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
                 watch.Dispose();
             }
 
-            api.Diagnosis.Metrics.Etcd.AddWatches(-_watches.Count);
+            api.Get<EtcdMeters>().AddWatches(-_watches.Count);
             _creating?.Dispose();
             _hub.Leave();
             // Nobody may read from the connection once its next request could come.
@@ -149,7 +150,7 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
     {
         _ = _watches.Remove(watch.Id);
         watch.Dispose();
-        api.Diagnosis.Metrics.Etcd.AddWatches(-1);
+        api.Get<EtcdMeters>().AddWatches(-1);
     }
 
     /// <summary>Why the stream can't go on; null when it can.</summary>
@@ -250,7 +251,7 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
         var start = request.StartRevision > 0 ? request.StartRevision : revision + 1;
         var watch = new Watch(_hub, id, request, start, MakeDue) { SentAt = _hub.Time.GetTimestamp(), Memory = memory };
         _watches.Add(id, watch);
-        api.Diagnosis.Metrics.Etcd.AddWatches(1);
+        api.Get<EtcdMeters>().AddWatches(1);
         await stream.WriteAsync(new WatchResponse { Header = headers.At(revision), WatchId = id, Created = true });
         MakeDue(watch);
     }

@@ -9,7 +9,6 @@ using RaftCluster.Node.Http.Leaderless;
 using RaftCluster.Node.Http.Leases;
 using RaftCluster.Node.Http.Locks;
 using RaftCluster.Node.Http.Sites;
-using RaftCluster.Node.Http.Subscriptions;
 using RaftCluster.Node.Http.Transactions;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
@@ -35,15 +34,8 @@ internal static class ResultAnswers
         Result.LockHeld held => ShowAsync(call, held),
         Result.LockReleased released => OkAsync(call, released.Revision, "\"released\":true"),
         Result.Compacted compacted => CompactHistory.ShowAsync(call, compacted),
-        Result.EventsTaken taken => SubscriptionAnswers.ShowAsync(call, taken),
-        Result.ClaimKept kept => SubscriptionAnswers.ShowAsync(call, kept),
-        Result.SubscriptionDefined defined => SubscriptionAnswers.ShowAsync(call, defined),
-        Result.SubscriptionFound found => SubscriptionAnswers.ShowAsync(call, found),
-        Result.SubscriptionsListed listed => SubscriptionAnswers.ShowAsync(call, listed),
-        Result.LettersListed listed => SubscriptionAnswers.ShowAsync(call, listed),
         Result.TokenMade made => ShowAsync(call, made),
         Result.Batched batched => PostBatch.ShowAsync(call, batched),
-        Result.Uploaded uploaded => Uploads.PostUpload.ShowAsync(call, uploaded),
         Result.TableDefined defined => WriteTable.ShowAsync(call, defined),
         Result.TableFound found => ReadTable.ShowAsync(call, found),
         Result.TablesListed listed => ReadTables.ShowAsync(call, listed),
@@ -74,8 +66,21 @@ internal static class ResultAnswers
         Result.NotLeader => RefuseForwardedAsync(call),
         Result.Redirect redirect => RedirectAsync(call, redirect.Leader),
         Result.Abandoned => AbortAsync(call),
-        _ => throw new InvariantException($"no answer for {result}"),
+        _ => RespondByFeatureAsync(call, result),
     };
+
+    private static ValueTask RespondByFeatureAsync(Call call, Result result)
+    {
+        foreach (var feature in call.Api.Features)
+        {
+            if (feature.TryRespond(call, result) is { } response)
+            {
+                return response;
+            }
+        }
+
+        throw new InvariantException($"no answer for {result}");
+    }
 
     /// <summary>The header tells the node that forwarded the request to look for the leader again.</summary>
     private static ValueTask RefuseForwardedAsync(Call call)

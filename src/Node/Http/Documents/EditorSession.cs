@@ -27,7 +27,7 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
         finally
         {
             editor.Close(Closing.Failed);
-            call.Api.Rooms.Leave(room, editor);
+            call.Api.Get<Rooms>().Leave(room, editor);
         }
 
         await socket.CloseAsync(await editor.Closed, receiving);
@@ -39,7 +39,7 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
         {
             using (var reader = new MessageReader(socket.Socket, call))
             {
-                var longMessages = call.Api.Rooms.LongMessages;
+                var longMessages = call.Api.Get<Rooms>().LongMessages;
                 while (!editor.IsClosed && await reader.ReadAsync(editor, longMessages) is { } message)
                 {
                     if (message is EditorMessage.Edit)
@@ -87,7 +87,7 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
     private async ValueTask SendAsync(SyncResponse response)
     {
         using var memory = call.Api.Budgets.EditorMessages.Open(editor.Owner);
-        var turn = response.RowBytes > LongRows ? call.Api.Rooms.LongMessages : null;
+        var turn = response.RowBytes > LongRows ? call.Api.Get<Rooms>().LongMessages : null;
         await (turn?.WaitAsync() ?? Task.CompletedTask);
         byte[] message;
         try

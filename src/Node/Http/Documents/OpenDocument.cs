@@ -62,7 +62,7 @@ internal static class OpenDocument
     private static async ValueTask ServeAsync(Call call, DocumentName name, Editor editor, long term)
     {
         using var socket = await EditorSocket.AcceptAsync(call);
-        var room = await call.Api.Rooms.JoinAsync(name, editor, term);
+        var room = await call.Api.Get<Rooms>().JoinAsync(name, editor, term);
         await new EditorSession(call, socket, room, editor).RunAsync();
     }
 

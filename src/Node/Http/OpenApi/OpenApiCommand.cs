@@ -4,7 +4,7 @@ namespace RaftCluster.Node.Http.OpenApi;
 internal static class OpenApiCommand
 {
     /// <returns>The exit code.</returns>
-    public static int Run(ReadOnlySpan<string> arguments, Stream output, TextWriter error)
+    public static int Run(ReadOnlySpan<string> arguments, IEnumerable<Route> routes, Stream output, TextWriter error)
     {
         if (arguments is ["--help" or "-h"])
         {
@@ -20,7 +20,7 @@ internal static class OpenApiCommand
 
         try
         {
-            output.Write(OpenApiDocument.Generate(Routes.All));
+            output.Write(OpenApiDocument.Generate(routes));
             return ExitCode.Ok;
         }
         catch (Exception fault) when (fault.GetBaseException() is InvalidOperationException or IOException)

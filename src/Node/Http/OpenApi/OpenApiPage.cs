@@ -4,7 +4,8 @@ namespace RaftCluster.Node.Http.OpenApi;
 internal static class OpenApiPage
 {
     // The first request pays for it, not the start. The thread that reads a request may serve other connections too.
-    private static readonly Lazy<Task<byte[]>> _document = new(() => Task.Run(() => OpenApiDocument.Generate(Routes.All)));
+    private static Task<byte[]>? _document;
+    private static object? _documentLock;
 
     /// <summary>Answers the request.</summary>
     public static async ValueTask AnswerAsync(Call call)
@@ -15,7 +16,10 @@ internal static class OpenApiPage
             return;
         }
 
-        var document = await _document.Value;
+        var document = await LazyInitializer.EnsureInitialized(
+            ref _document,
+            ref _documentLock,
+            () => Task.Run(() => OpenApiDocument.Generate(Routes.With(call.Api.Features))));
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         call.Response.ContentType = "application/json";
         await call.EndAsync(document);

@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Http.Subscriptions;
 /// <summary>Writes the answers about subscriptions.</summary>
 internal static class SubscriptionAnswers
 {
-    public static ValueTask ShowAsync(Call call, Result.SubscriptionDefined defined)
+    public static ValueTask ShowAsync(Call call, SubscriptionDefined defined)
     {
         call.SetHeaders(defined.IsNew ? StatusCodes.Status201Created : StatusCodes.Status200OK, defined.Revision);
         call.Response.Headers.CacheControl = "no-store";
@@ -26,13 +26,13 @@ internal static class SubscriptionAnswers
         });
     }
 
-    public static ValueTask ShowAsync(Call call, Result.SubscriptionFound found)
+    public static ValueTask ShowAsync(Call call, SubscriptionFound found)
     {
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         return AnswerJson.EndAsync(call, found.Status, StatusJson.Default.SubscriptionStatus);
     }
 
-    public static ValueTask ShowAsync(Call call, Result.SubscriptionsListed listed) => OkAsync(call, json =>
+    public static ValueTask ShowAsync(Call call, SubscriptionsListed listed) => OkAsync(call, json =>
     {
         json.WriteNumber("revision", call.Api.Store.Applied.Revision);
         json.WriteStartArray("items");
@@ -44,7 +44,7 @@ internal static class SubscriptionAnswers
         json.WriteEndArray();
     });
 
-    public static ValueTask ShowAsync(Call call, Result.EventsTaken taken) =>
+    public static ValueTask ShowAsync(Call call, EventsTaken taken) =>
         EventAnswer.EndAsync(call, (json, events) =>
     {
         if (taken.Delivery is { } delivery)
@@ -66,7 +66,7 @@ internal static class SubscriptionAnswers
         }
     });
 
-    public static ValueTask ShowAsync(Call call, Result.ClaimKept kept) => OkAsync(call, json =>
+    public static ValueTask ShowAsync(Call call, ClaimKept kept) => OkAsync(call, json =>
     {
         json.WriteNumber("claim", kept.Claim);
         if (kept.Until is { } until)
@@ -77,7 +77,7 @@ internal static class SubscriptionAnswers
         json.WriteNumber("open", kept.Open);
     });
 
-    public static ValueTask ShowAsync(Call call, Result.LettersListed page) =>
+    public static ValueTask ShowAsync(Call call, LettersListed page) =>
         EventAnswer.EndAsync(call, (json, events) =>
     {
         json.WriteStartArray("items");

@@ -34,7 +34,7 @@ internal static class PostUpload
     }
 
     /// <summary>Answers with the writes that were refused.</summary>
-    public static ValueTask ShowAsync(Call call, Result.Uploaded upload)
+    public static ValueTask ShowAsync(Call call, Uploaded upload)
     {
         call.SetHeaders(StatusCodes.Status200OK, upload.Revision);
         return call.EndJsonAsync(json =>

@@ -1,0 +1,23 @@
+using RaftCluster.Node.Etcd;
+using RaftCluster.Node.Http;
+using RaftCluster.Node.Http.Documents;
+using RaftCluster.Node.Http.Subscriptions;
+using RaftCluster.Node.Http.Uploads;
+using RaftCluster.Node.Metrics;
+
+namespace RaftCluster.Node.Host;
+
+/// <summary>The list of features. Every node has all of them, because every node applies every entry.</summary>
+internal static class NodeFeatures
+{
+    /// <summary>The routes of the core and of all features.</summary>
+    public static IEnumerable<Route> AllRoutes => Routes.With(Create());
+
+    /// <summary>The metrics of the core and of all features.</summary>
+    public static IEnumerable<SeriesDefinition> AllSeries =>
+        Series.All.Concat(Create().SelectMany(feature => feature.Series));
+
+    /// <summary>Creates the features of one node. They start in this order, and stop in reverse.</summary>
+    public static IFeature[] Create() =>
+        [new SubscriptionsFeature(), new DocumentsFeature(), new DevicesFeature(), new EtcdFeature()];
+}

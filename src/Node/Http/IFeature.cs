@@ -1,0 +1,42 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Metrics;
+
+namespace RaftCluster.Node.Http;
+
+/// <summary>
+/// A feature on top of the core, such as subscriptions. The core reaches a feature only through this interface and
+/// through what <see cref="Register"/> adds to the node. Each node has its own instance of every feature.
+/// </summary>
+internal interface IFeature
+{
+    /// <summary>Its routes. The OpenAPI document is generated from them, without a node.</summary>
+    IReadOnlyList<Route> Routes => [];
+
+    /// <summary>The definitions of its metrics.</summary>
+    IReadOnlyList<SeriesDefinition> Series { get; }
+
+    /// <summary>
+    /// Creates its services, and adds them to the node with its collectors and history holders. The host calls this
+    /// once, before the node listens.
+    /// </summary>
+    void Register(HttpServices node, ILoggerFactory logging);
+
+    /// <summary>Finds the route for a request that matches no route of the core; null if it has none.</summary>
+    Route? FindRoute(Call call) => null;
+
+    /// <summary>Writes the response for one of its own cases of <see cref="Result"/>; null for any other.</summary>
+    ValueTask? TryRespond(Call call, Result result) => null;
+
+    /// <summary>Starts its background work, once the node listens.</summary>
+    void Start()
+    {
+    }
+
+    /// <summary>Starts to close its endless connections, so that the listener can stop. It must not block.</summary>
+    void BeginStop()
+    {
+    }
+
+    /// <summary>Stops its background work and waits for it, before the core's services are disposed.</summary>
+    ValueTask StopAsync() => default;
+}
