@@ -13,7 +13,7 @@ public interface IRowSnapshots
     ValueTask<RowSnapshot> TakeCopyAsync(CancellationToken token);
 
     /// <summary>How fast copies may leave this node, for all who send them; null for no bound.</summary>
-    ByteRate? CopyRate { get; }
+    TokenBucket? CopyRate { get; }
 }
 
 /// <summary>A copy of the rows in a folder, until it is disposed.</summary>

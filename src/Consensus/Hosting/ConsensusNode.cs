@@ -115,7 +115,7 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
     public void Fail(StorageException failed) => _parts.StopOverRows(StorageFaults.ExitCodeOf(failed.Fault), failed.Message);
 
     /// <inheritdoc/>
-    public ByteRate? CopyRate => _parts.SnapshotRate;
+    public TokenBucket? CopyRate => _parts.SnapshotRate;
 
     /// <inheritdoc/>
     public async ValueTask<RowSnapshot> TakeCopyAsync(CancellationToken token)

@@ -68,7 +68,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
         }
 
         // Snapshots.
-        var snapshotRate = SnapshotRate = new ByteRate(
+        var snapshotRate = SnapshotRate = TokenBucket.PerSecond(
             options.SnapshotBytesPerSecond, Math.Max(128 << 10, options.SnapshotBytesAtOnce), TimeProvider.System);
         var shelf = Shelf = new SnapshotShelf(
             rows, storage.Folders, index => configurations.NewestUpTo(log, index), machineTime, (folder, why) => Log.CopyLeft(logger, folder, why));
@@ -109,7 +109,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
 
     public ProposalForwarder Forwarder { get; }
 
-    public ByteRate SnapshotRate { get; }
+    public TokenBucket SnapshotRate { get; }
 
     public SnapshotShelf Shelf { get; }
 

@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// of replication, over a connection of its own, and acknowledges nothing.
 /// </summary>
 internal sealed partial class SnapshotSender(
-    Member to, IPeerLink link, IRaftLog log, SnapshotShelf shelf, ByteRate rate, Func<long> currentTerm,
+    Member to, IPeerLink link, IRaftLog log, SnapshotShelf shelf, TokenBucket rate, Func<long> currentTerm,
     Func<StorageException, Task> fail, Action<int, string> stop, ConsensusMeasures measures, TimeProvider time, ILogger logger) : IDisposable
 {
     /// <summary>Small enough to stay out of the large object heap at both ends.</summary>

@@ -6,7 +6,7 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Node.Backups;
 
 /// <summary>Writes a backup into a stream, part by part, at a bounded rate.</summary>
-internal sealed class BackupWriter(Stream target, ByteRate? rate = null) : IDisposable
+internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : IDisposable
 {
     /// <summary>Small enough to stay out of the large object heap, and below what a rate limiter gives at once.</summary>
     private const int ChunkBytes = 64 << 10;

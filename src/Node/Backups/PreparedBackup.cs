@@ -5,7 +5,8 @@ namespace RaftCluster.Node.Backups;
 
 /// <summary>A backup that has only to be written; it holds what it is made of until it is disposed.</summary>
 internal sealed class PreparedBackup(
-    BackupHeader header, ByteRate? rate, IDisposable held, Func<BackupWriter, CancellationToken, Task<byte[]>> write)
+    BackupHeader header, TokenBucket? rate, IDisposable held,
+    Func<BackupWriter, CancellationToken, Task<byte[]>> write)
         : IDisposable
 {
     /// <summary>What it says of itself.</summary>

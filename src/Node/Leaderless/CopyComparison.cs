@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine.Copies;
 using RaftCluster.StateMachine.Storage.Copies;
 
@@ -30,7 +31,7 @@ internal readonly record struct Compared(long Rows, long Fetched, long Sent, boo
 /// <param name="parts">This node's copy, and the way to the other.</param>
 /// <param name="node">The other node.</param>
 /// <param name="pace">The rate that it keeps to; null for full speed.</param>
-internal sealed class CopyComparison(CopyParts parts, string node, SharedRate? pace)
+internal sealed class CopyComparison(CopyParts parts, string node, TokenBucket? pace)
 {
     private Compared _sum = new(0, 0, 0, IsWhole: false, Completeness.Complete);
 
@@ -90,7 +91,7 @@ internal sealed class CopyComparison(CopyParts parts, string node, SharedRate? p
 
             _sum = _sum with { Rows = _sum.Rows + covered.Rows.Select(row => row.Place).Union(differing, PlaceComparer.Instance).Count() };
             left = left.Behind(covered.Range);
-            await (pace?.WaitAsync(page.Bytes + bytes, stop) ?? Task.CompletedTask).ConfigureAwait(false);
+            await (pace?.PaceAsync(page.Bytes + bytes, stop) ?? Task.CompletedTask).ConfigureAwait(false);
         }
 
         return _sum with { IsWhole = true };

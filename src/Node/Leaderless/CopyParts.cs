@@ -1,4 +1,5 @@
 using RaftCluster.Node.Budgets;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Routing;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine.Copies;
@@ -29,10 +30,10 @@ internal sealed record CopyParts(
     public MemoryBudget Memory => Options.RecordMemory;
 
     /// <summary>The rate of comparisons and sweeps.</summary>
-    public SharedRate ComparePace { get; } = new(Options.CompareRate, Time);
+    public TokenBucket ComparePace { get; } = TokenBucket.PerSecond(Options.CompareRate, capacity: 0, Time);
 
     /// <summary>The rate of moves.</summary>
-    public SharedRate MovePace { get; } = new(Options.MoveRate, Time);
+    public TokenBucket MovePace { get; } = TokenBucket.PerSecond(Options.MoveRate, capacity: 0, Time);
 
     /// <summary>The members that remember how far this replica has written.</summary>
     public Witnesses Witnesses { get; } = new(Options.Node, Own, Gossip, Peers, Time);

@@ -56,7 +56,7 @@ internal sealed partial class FolderMerge(CopyParts parts, Quorums quorums, ILog
                 }
 
                 records += page.Rows.Count;
-                await parts.ComparePace.WaitAsync(page.Bytes, stop).ConfigureAwait(false);
+                await parts.ComparePace.PaceAsync(page.Bytes, stop).ConfigureAwait(false);
             }
         }
 

@@ -73,7 +73,7 @@ internal sealed class TombstoneSweep(CopyParts parts, CopyServer server)
 
                 kept += dead.Count - (forgotten ?? 0);
                 left = left.Behind(page.Range);
-                await parts.ComparePace.WaitAsync(page.Bytes, stop).ConfigureAwait(false);
+                await parts.ComparePace.PaceAsync(page.Bytes, stop).ConfigureAwait(false);
             }
         }
 

@@ -17,7 +17,7 @@ internal sealed class TestCopies(RowStore store, string folder) : IRowSnapshots
     /// <summary>What a backup waits for, once its copy is taken.</summary>
     public Task Gate { get; set; } = Task.CompletedTask;
 
-    public ByteRate? CopyRate => null;
+    public TokenBucket? CopyRate => null;
 
     public async ValueTask<RowSnapshot> TakeCopyAsync(CancellationToken token)
     {

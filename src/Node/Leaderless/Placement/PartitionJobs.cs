@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine.Copies;
 
 namespace RaftCluster.Node.Leaderless;
@@ -137,7 +138,7 @@ internal sealed class PartitionJobs(CopyParts parts) : IAsyncDisposable
             : null;
     }
 
-    private async Task<Compared?> CompareAsync(long partition, HolderSet holders, ulong sources, SharedRate? pace)
+    private async Task<Compared?> CompareAsync(long partition, HolderSet holders, ulong sources, TokenBucket? pace)
     {
         var (sum, stop) = (new Compared(0, 0, 0, IsWhole: true, Completeness.Complete), _stopping.Token);
         foreach (var (at, node) in holders.Nodes.Index())

@@ -128,7 +128,7 @@ internal sealed class Strays(CopyParts parts)
             }
 
             left = left.Behind(page.Range);
-            await parts.MovePace.WaitAsync(page.Bytes, stop).ConfigureAwait(false);
+            await parts.MovePace.PaceAsync(page.Bytes, stop).ConfigureAwait(false);
         }
 
         return true;
