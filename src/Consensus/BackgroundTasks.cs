@@ -1,4 +1,5 @@
 using RaftCluster.Node.Consensus;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node;
 
@@ -62,7 +63,7 @@ internal static class BackgroundTasks
             }
 
             await Task.Delay(pause, failures.Time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            pause = pause * 2 < _maximumPause ? pause * 2 : _maximumPause;
+            pause = Backoff.Next(pause, _maximumPause);
         }
         while (!stop.IsCancellationRequested);
     }

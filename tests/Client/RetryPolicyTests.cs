@@ -1,5 +1,8 @@
+extern alias client;
+
 using System.Net;
 using RaftCluster.Client;
+using Backoff = client::RaftCluster.Shared.Backoff;
 
 namespace RaftCluster.Tests.Client;
 

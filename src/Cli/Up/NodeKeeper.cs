@@ -1,4 +1,5 @@
 using System.Threading.Channels;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Cli.Up;
 
@@ -111,12 +112,8 @@ internal sealed class NodeKeeper(
     public void Dispose() => Process.Dispose();
 
     /// <summary>Twice as long for each time in a row that the node ended soon after its start.</summary>
-    internal static TimeSpan PauseBefore(int soonEnds)
-    {
-        // Ten doublings are far beyond the longest pause.
-        var pause = _firstPause * (1 << Math.Clamp(soonEnds - 1, 0, 10));
-        return pause < _longestPause ? pause : _longestPause;
-    }
+    internal static TimeSpan PauseBefore(int soonEnds) =>
+        Backoff.Of(Math.Max(soonEnds - 1, 0), _firstPause, _longestPause);
 
     private bool StartAgain(NodeProcess ended)
     {

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Client;
 

@@ -1,3 +1,5 @@
+using RaftCluster.Shared;
+
 namespace RaftCluster.Client;
 
 /// <summary>The time in which no node serves a feed: pauses between attempts, and gives up when it lasts too long.</summary>

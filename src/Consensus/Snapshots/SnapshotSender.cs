@@ -1,6 +1,7 @@
 using Microsoft.Win32.SafeHandles;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Consensus.Snapshots;
@@ -78,7 +79,7 @@ internal sealed partial class SnapshotSender(
         {
             _pause = _pause == TimeSpan.Zero || Progress is { Sent: > 0 } && broken is PeerUnavailableException
                 ? _firstPause
-                : Min(_pause * 2, _longestPause);
+                : Backoff.Next(_pause, _longestPause);
             measures.SnapshotsBroken.Add();
             Log.Broken(logger, to.Id, broken.Message);
         }
@@ -208,8 +209,6 @@ internal sealed partial class SnapshotSender(
     private static long Sent(SnapshotManifest manifest, in SnapshotReply reply) => reply.Answer == SnapshotAnswer.GoOn
         ? manifest.BytesBefore(reply.File, reply.Offset)
         : manifest.Bytes;
-
-    private static TimeSpan Min(TimeSpan left, TimeSpan right) => left < right ? left : right;
 
     private sealed class SnapshotRefusedException(string message) : Exception(message)
     {

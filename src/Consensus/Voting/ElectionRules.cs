@@ -1,4 +1,5 @@
 using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Consensus.Voting;
 
@@ -304,7 +305,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         {
             // Longer with each failure, since nobody gains by asking often. Chance parts two who split the votes.
             var first = _turn * (1 + RankOf(self, LastLeader(view), view.Voters)) / 2;
-            var pause = Min(first * (1 << Math.Min(_failures++, 10)), timeout);
+            var pause = Backoff.Of(Math.Min(_failures++, 10), first, timeout);
             _pausedUntil = now + (pause * (0.5 + chance()));
         }
     }

@@ -2,6 +2,7 @@ using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Faults;
 using RaftCluster.Node.Membership;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Host;
 
@@ -25,7 +26,7 @@ internal static partial class ClusterJoin
     {
         using var client = new MembersClient(options.Security, static () => []);
         using var waiting = new JoinWaiting(options, time);
-        for (var pause = _firstPause; ; pause = pause * 2 < _longestPause ? pause * 2 : _longestPause)
+        for (var pause = _firstPause; ; pause = Backoff.Next(pause, _longestPause))
         {
             switch (await client.JoinAsync(options.Join!, options, stop))
             {

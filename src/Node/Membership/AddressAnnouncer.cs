@@ -1,5 +1,6 @@
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Membership;
 
@@ -37,7 +38,7 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
         try
         {
             string? told = null;
-            for (var pause = _firstPause; Differs(options, consensus); pause = pause * 2 < _longestPause ? pause * 2 : _longestPause)
+            for (var pause = _firstPause; Differs(options, consensus); pause = Backoff.Next(pause, _longestPause))
             {
                 var known = consensus.Status.Members.Select(member => member.Member).Where(member => member.Id != options.Node);
                 foreach (var at in known.Select(member => member.Url).Append(options.Http))

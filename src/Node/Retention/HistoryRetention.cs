@@ -1,6 +1,7 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Space;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 
@@ -240,7 +241,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         _givenAt = _time.GetTimestamp();
         _given = whole ? (revision, floor) : default;
         // To look in vain costs reading what is there: ever less often, then.
-        _pause = whole ? AgainWhenLow : TimeSpan.FromTicks(Math.Min(Again.Ticks, 2 * _pause.Ticks));
+        _pause = whole ? AgainWhenLow : Backoff.Next(_pause, Again);
         if (isLow && whole)
         {
             LogGivenBack(_logger, before, room().Free);

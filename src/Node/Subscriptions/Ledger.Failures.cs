@@ -1,4 +1,5 @@
 using RaftCluster.Node.Consensus;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Subscriptions;
 
@@ -87,8 +88,7 @@ internal sealed partial class Ledger
         var pause = TimeSpan.FromMilliseconds(_backoff.Until - Now);
         if (pending.Deferrals > 0)
         {
-            var seconds = Math.Min(Math.Pow(2, pending.Deferrals - 1), _longestDeferral.TotalSeconds);
-            pause += TimeSpan.FromSeconds(seconds);
+            pause += Backoff.Of(pending.Deferrals - 1, TimeSpan.FromSeconds(1), _longestDeferral);
         }
 
         pending.Deferrals += pending.Deferrals == 0 || othersGotThrough ? 1 : 0;

@@ -1,3 +1,5 @@
+using RaftCluster.Shared;
+
 namespace RaftCluster.Node.Subscriptions;
 
 /// <summary>
@@ -43,7 +45,8 @@ internal sealed class ReceiverBackoff
         // The requests that were open together fail together, and count once.
         if (now >= Until)
         {
-            Until = now + Math.Min(longest, first << _pauses);
+            var pause = Backoff.Of(_pauses, TimeSpan.FromMilliseconds(first), TimeSpan.FromMilliseconds(longest));
+            Until = now + (long)pause.TotalMilliseconds;
             _pauses = Math.Min(_pauses + 1, 16);
         }
     }

@@ -1,6 +1,7 @@
 using System.Threading.Channels;
 using RaftCluster.Client;
 using RaftCluster.Replica.Storage;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Replica.Sync;
 

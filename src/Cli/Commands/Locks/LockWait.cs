@@ -1,4 +1,5 @@
 using RaftCluster.Client;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
@@ -22,7 +23,7 @@ internal static class LockWait
         var asked = ask(enough.Token);
         var reached = time.GetTimestamp();
         var isTold = false;
-        for (var pause = _firstLook; ; pause = pause * 2 < _longest ? pause * 2 : _longest)
+        for (var pause = _firstLook; ; pause = Backoff.Next(pause, _longest))
         {
             using var look = new CancellationTokenSource(pause, time);
             if (await Task.WhenAny(asked, Task.Delay(Timeout.InfiniteTimeSpan, look.Token)) == asked)

@@ -1,5 +1,6 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Routing;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Api;
 
@@ -125,8 +126,8 @@ internal static class Forwarding
     /// </summary>
     private static async ValueTask<Result?> PauseAsync(RequestContext request, Member asked, int tries, Deadline deadline)
     {
-        var pause = _shortestPause * Math.Pow(2, Math.Min(tries, 8));
-        await request.Node.Consensus.WaitForChangeAsync(asked, pause < _longestPause ? pause : _longestPause, deadline.Token);
+        var pause = Backoff.Of(tries, _shortestPause, _longestPause);
+        await request.Node.Consensus.WaitForChangeAsync(asked, pause, deadline.Token);
         return null;
     }
 }

@@ -8,6 +8,7 @@ using RaftCluster.Node.Etcd.Messages;
 using RaftCluster.Node.Etcd.Rows;
 using RaftCluster.Node.Etcd.Wire;
 using RaftCluster.Node.Metrics;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Etcd.Watches;
 
@@ -23,9 +24,6 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
     /// <summary>How many requests are answered one after the other.</summary>
     private const int MostTogether = 64;
 
-    /// <summary>How often the pause doubles while a watch gets no memory: up to 1.28 s.</summary>
-    private const int MostDoublings = 7;
-
     /// <summary>How often it looks whether there is a leader, and who wants to hear how far it is.</summary>
     private static readonly TimeSpan _period = TimeSpan.FromSeconds(1);
 
@@ -33,6 +31,7 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
     private static readonly string _denied = $"rpc error: code = PermissionDenied desc = {EtcdStatus.PermissionDenied.Text}";
 
     private static readonly TimeSpan _soon = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan _maxRetryDelay = TimeSpan.FromMilliseconds(1280);
 
     private readonly ChangeHub _hub = api.Feeds;
     private readonly WatchSender _sender = new(headers, stream, call.NewBudget());
@@ -300,7 +299,7 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
         if (step.Refusal is not null)
         {
             // Other answers have the memory just now. Each try reads events, and thousands of watches may wait.
-            Later(() => MakeDue(watch), _soon * (1 << Math.Min(watch.Rejections - 1, MostDoublings)));
+            Later(() => MakeDue(watch), Backoff.Of(watch.Rejections - 1, _soon, _maxRetryDelay));
         }
         else if (step.HasMore)
         {
