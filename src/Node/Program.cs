@@ -1,5 +1,6 @@
 using RaftCluster.Node;
 using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Faults;
 using RaftCluster.Node.Host;
 using RaftCluster.Node.Http.OpenApi;
@@ -10,7 +11,7 @@ using RaftCluster.Node.Supervision;
 #if CHAOS
 RaftCluster.StateMachine.Mutant.Begin(
     Environment.GetEnvironmentVariable("RAFTCLUSTER_MUTANT"),
-    static () => (DateTime.UtcNow - DateTime.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond);
+    static () => UnixTime.ToMicroseconds(DateTimeOffset.UtcNow));
 #endif
 
 FileCreation.KeepFromOthers();

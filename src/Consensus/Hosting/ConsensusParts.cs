@@ -23,7 +23,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
         var stopOverRows = StopOverRows = (code, why) => stop(code, code == ExitCode.Corrupt ? storage.NoteDamage(why) : why);
         var time = Clock = new ClusterClock(machineTime, options.MaximumClockSkew)
         {
-            History = () => DateTimeOffset.UnixEpoch.AddTicks(rows.Applied.Time * TimeSpan.TicksPerMicrosecond),
+            History = () => UnixTime.FromMicroseconds(rows.Applied.Time),
             Slept = SystemUptime.Slept(machineTime),
         };
 

@@ -36,7 +36,7 @@ internal static class FollowerLags
 
             if (entry.Kind == LogEntryKind.Command)
             {
-                var made = DateTimeOffset.UnixEpoch.AddTicks(EntryCodec.ReadHeader(entry.Payload.Span).Time * TimeSpan.TicksPerMicrosecond);
+                var made = UnixTime.FromMicroseconds(EntryCodec.ReadHeader(entry.Payload.Span).Time);
                 return now > made ? now - made : TimeSpan.Zero;
             }
         }

@@ -277,7 +277,7 @@ internal sealed partial class Proposer(
             transactions[at] = batch.Proposals[at].Transaction;
         }
 
-        var now = (time.GetUtcNow().Ticks - DateTime.UnixEpoch.Ticks) / TimeSpan.TicksPerMicrosecond;
+        var now = UnixTime.ToMicroseconds(time.GetUtcNow());
         var term = leaderTerm();
         var entry = new ProposedEntry(
             term, EntryCodec.ComposeEntryUnder(versions.Current, batch.Id, now, transactions));

@@ -1,6 +1,7 @@
 using RaftCluster.Node.Auditing;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Faults;
 using RaftCluster.StateMachine.Storage;
 
@@ -144,16 +145,15 @@ internal sealed partial class BackupKeeper : IAsyncDisposable
 
         using var limit = new CancellationTokenSource(_readIndexTimeout, _time);
         using var expiry = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, token);
-        var readIndex = await _consensus.ConfirmLeadershipAsync(expiry.Token).ConfigureAwait(false);
-        token.ThrowIfCancellationRequested();
-        if (readIndex is not { } leads)
-        {
-            throw new IOException("no leader could be confirmed, so nobody knows whether this copy has all that was acknowledged");
-        }
-
         try
         {
-            await _consensus.WaitForAppliedAsync(leads.Index, expiry.Token).ConfigureAwait(false);
+            var readIndex = await ReadBarrier.WaitAsync(_consensus, expiry.Token).ConfigureAwait(false);
+            token.ThrowIfCancellationRequested();
+            if (readIndex is null)
+            {
+                throw new IOException(
+                    "no leader could be confirmed, so nobody knows whether this copy has all that was acknowledged");
+            }
         }
         catch (OperationCanceledException) when (!token.IsCancellationRequested)
         {

@@ -4,6 +4,7 @@ using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Unicode;
 using RaftCluster.Node.Budgets;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
@@ -30,7 +31,7 @@ internal sealed class ChangeJson : IDisposable
     /// <summary>Writes what comes before the changes.</summary>
     public static void WriteHead(IBufferWriter<byte> output, long revision, long term, long index, long time)
     {
-        var at = DateTime.UnixEpoch.AddTicks(time * TimeSpan.TicksPerMicrosecond);
+        var at = UnixTime.FromMicroseconds(time).UtcDateTime;
         var room = output.GetSpan(HeadLength);
         var fits = Utf8.TryWrite(
             room,

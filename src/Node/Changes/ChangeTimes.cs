@@ -12,8 +12,4 @@ internal static class ChangeTimes
         Invariant.Holds(walk.NextTransaction(), "the change log has every revision from the oldest on");
         return walk.Time;
     }
-
-    /// <summary>Such a time as a date.</summary>
-    public static DateTimeOffset DateOf(long time) =>
-        DateTimeOffset.UnixEpoch.AddTicks(time * TimeSpan.TicksPerMicrosecond);
 }

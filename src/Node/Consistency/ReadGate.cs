@@ -43,21 +43,19 @@ public sealed class ReadGate(IReadIndex consensus, IStateMachine store, Freshnes
     /// <summary>Proves leadership and waits until what was acknowledged before the proof is applied here.</summary>
     public async ValueTask<Passage> ConfirmAsync(CancellationToken cancellation)
     {
-        if (await consensus.ConfirmLeadershipAsync(cancellation) is not { } readIndex)
-        {
-            return Passage.NoLeader;
-        }
-
         try
         {
-            await consensus.WaitForAppliedAsync(readIndex.Index, cancellation);
+            if (await ReadBarrier.WaitAsync(consensus, cancellation) is not { } readIndex)
+            {
+                return Passage.NoLeader;
+            }
+
+            freshness.Note(readIndex);
+            return Passage.Open;
         }
         catch (OperationCanceledException)
         {
             return Passage.NotCaughtUp;
         }
-
-        freshness.Note(readIndex);
-        return Passage.Open;
     }
 }

@@ -22,7 +22,7 @@ internal static partial class ClockCheck
     public static async Task<bool> WaitAsync(
         AppliedPosition applied, ConfigurationAt members, NodeOptions options, StopSignal stop, Supervisor supervisor, ILogger log, TimeProvider time)
     {
-        var history = DateTimeOffset.UnixEpoch.AddTicks(applied.Time * TimeSpan.TicksPerMicrosecond);
+        var history = UnixTime.FromMicroseconds(applied.Time);
         try
         {
             for (var looks = 0; history - time.GetUtcNow() > options.MaxClockSkew; looks++)

@@ -1,3 +1,5 @@
+using RaftCluster.Node.Consensus;
+
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>The times of this node's writes: the clock's, but later than what they replace.</summary>
@@ -10,7 +12,7 @@ internal sealed class CopyClock(TimeProvider time, TimeSpan skew)
     private long _last;
 
     /// <summary>Now, in microseconds since 1970.</summary>
-    public long Now => (time.GetUtcNow() - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
+    public long Now => UnixTime.ToMicroseconds(time.GetUtcNow());
 
     /// <summary>How far clocks may differ, in microseconds.</summary>
     public long Skew => _skew;

@@ -217,16 +217,14 @@ public sealed partial class LeaseKeeper : ILeaseListener, IAsyncDisposable
     /// <summary>Proves that this node leads, by a round that begins after this call, and waits for what it must know then.</summary>
     private async ValueTask<Tenure?> WaitForReadIndexAsync(CancellationToken cancellation)
     {
-        if (await LoadedAsync(cancellation).ConfigureAwait(false) is not { } tenure
-            || await _consensus.ConfirmLeadershipAsync(cancellation).ConfigureAwait(false) is not { } readIndex)
+        if (await LoadedAsync(cancellation).ConfigureAwait(false) is not { } tenure)
         {
             return null;
         }
 
         try
         {
-            await _consensus.WaitForAppliedAsync(readIndex.Index, cancellation).ConfigureAwait(false);
-            return tenure;
+            return await ReadBarrier.WaitAsync(_consensus, cancellation).ConfigureAwait(false) is null ? null : tenure;
         }
         catch (OperationCanceledException)
         {

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
+using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.LogTool;
@@ -42,7 +43,7 @@ internal static class EntryText
 
         var reader = EntryCodec.ReadTransactions(entry);
         json.WriteString("requestId", reader.Header.RequestId.ToString());
-        json.WriteString("time", DateTime.UnixEpoch.AddTicks(reader.Header.Time * TimeSpan.TicksPerMicrosecond));
+        json.WriteString("time", UnixTime.FromMicroseconds(reader.Header.Time).UtcDateTime);
         json.WriteStartArray("transactions");
         while (reader.Next(out var transaction))
         {

@@ -218,6 +218,6 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
         }) + "\n");
 
     private static string DescribeHistory(SurvivingFolder folder) => folder.Lineage is { HasWrites: true } lineage
-        ? $"{folder.Path} has a write of {DateTimeOffset.UnixEpoch.AddMicroseconds(lineage.Earliest):u}"
+        ? $"{folder.Path} has a write of {UnixTime.FromMicroseconds(lineage.Earliest):u}"
         : $"{folder.Path} knows no write";
 }

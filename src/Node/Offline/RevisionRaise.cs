@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Retention;
 using RaftCluster.Node.Subscriptions;
@@ -52,7 +53,7 @@ internal static class RevisionRaise
     /// </summary>
     public static long TargetOf(in AppliedPosition position, DateTimeOffset now)
     {
-        var clock = (now - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
+        var clock = UnixTime.ToMicroseconds(now);
 
         // A slow clock, or a revision that somebody raised beyond it, says nothing of how far the old cluster came.
         return clock > position.Revision && clock > position.Time

@@ -50,7 +50,8 @@ internal sealed record HeldHistory(long Floor, IReadOnlyList<string> By)
 
     /// <summary>The oldest revision that a policy keeps of what can be read, whoever needs more.</summary>
     public static long FloorOf(IRowReader rows, RetentionPolicy policy, DateTimeOffset now) => policy.FloorOf(
-        rows.OldestRevision, rows.Position.Revision, revision => ChangeTimes.DateOf(ChangeTimes.Of(rows, revision)),
+        rows.OldestRevision, rows.Position.Revision,
+        revision => UnixTime.FromMicroseconds(ChangeTimes.Of(rows, revision)),
         now);
 
     /// <summary>Whether this node's disk is low, or another voter has said that its own is.</summary>

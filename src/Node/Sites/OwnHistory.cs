@@ -1,4 +1,5 @@
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consistency;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Sites;
@@ -28,9 +29,8 @@ internal sealed class OwnHistory(LocalSite local)
 
         // A follower may have told the other site of a revision that this leader has yet to apply.
         using var limit = new TimeLimit(_confirmation, local.Time, stop);
-        var read = await local.Consensus.ConfirmLeadershipAsync(limit.Token)
+        _ = await ReadBarrier.WaitAsync(local.Consensus, limit.Token)
             ?? throw new LinkFault(LinkReason.Here, "this cluster commits no writes now");
-        await local.Consensus.WaitForAppliedAsync(read.Index, limit.Token);
         if (!IsLost(head))
         {
             return false;

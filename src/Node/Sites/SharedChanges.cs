@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Text;
 using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Leases;
@@ -97,7 +98,7 @@ internal sealed class SharedChanges
     public bool HasRest => _cut is not null;
 
     /// <summary>A clock's time in microseconds since 1970.</summary>
-    public static long Now(TimeProvider clock) => (clock.GetUtcNow() - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
+    public static long Now(TimeProvider clock) => UnixTime.ToMicroseconds(clock.GetUtcNow());
 
     /// <summary>All shared tables.</summary>
     public static IEnumerable<Table> Tables(IRowReader rows, Definitions definitions) => rows

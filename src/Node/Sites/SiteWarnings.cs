@@ -1,4 +1,5 @@
 using System.Globalization;
+using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Sites;
@@ -115,7 +116,7 @@ internal sealed partial class SiteWarnings(
 
     /// <summary>The time of an event as text; null for none, or when it is long past.</summary>
     private string? ShowRecent(long? time) => time is { } at && TimeSpan.FromMicroseconds(local.Now - at) < period
-        ? DateTimeOffset.UnixEpoch.AddMicroseconds(at).ToString("u", CultureInfo.InvariantCulture)
+        ? UnixTime.FromMicroseconds(at).ToString("u", CultureInfo.InvariantCulture)
         : null;
 
     [LoggerMessage(2324, LogLevel.Warning, "{Warning}")]

@@ -4,6 +4,7 @@ using System.Text;
 using System.Text.Json;
 using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Changes;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Subscriptions;
@@ -61,7 +62,7 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
         }
 
         facts = pending.IsLetter ? Complete(facts, EventParts.Read(json)) : facts;
-        var at = ChangeTimes.DateOf(facts.Time);
+        var at = UnixTime.FromMicroseconds(facts.Time);
         return new DeliveredEvent(ids.Of(place), place.Revision, at, facts.Op, facts.Table, facts.Key, attempt, json);
     }
 
@@ -84,7 +85,7 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
     /// <summary>An event's own members, which come before those of its change.</summary>
     private string HeadOf(EventPlace place, long time, int attempt)
     {
-        var at = ChangeTimes.DateOf(time).ToString("yyyy-MM-ddTHH:mm:ss.fffZ", CultureInfo.InvariantCulture);
+        var at = UnixTime.FromMicroseconds(time).ToString("yyyy-MM-ddTHH:mm:ss.fffZ", CultureInfo.InvariantCulture);
         return string.Create(
             CultureInfo.InvariantCulture,
             $"{{\"id\":\"{ids.Of(place)}\",\"revision\":{place.Revision},\"at\":\"{at}\",\"attempt\":{attempt},");

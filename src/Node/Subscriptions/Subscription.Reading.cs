@@ -124,7 +124,7 @@ internal sealed partial class Subscription : IEventSink
         var oldest = ledger.Window.Oldest is { } first && first.Place.Revision == next ? first : null;
         var since = oldest?.Facts?.Time ?? (behind > 0 && !isLost ? ChangeTimes.Of(rows, next) : null);
         var now = _services.Consensus.Clock.GetUtcNow();
-        var seconds = since is { } time ? SecondsOf(now - ChangeTimes.DateOf(time)) : 0;
+        var seconds = since is { } time ? SecondsOf(now - UnixTime.FromMicroseconds(time)) : 0;
         var failing = now - DateTimeOffset.FromUnixTimeMilliseconds(ledger.FailingSince);
         var status = new SubscriptionStatus
         {

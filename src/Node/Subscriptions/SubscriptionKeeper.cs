@@ -43,12 +43,11 @@ internal sealed class SubscriptionKeeper(SubscriptionServices services) : IAsync
         {
             try
             {
-                if (await consensus.ConfirmLeadershipAsync(cancellation) is not { } readIndex)
+                if (await ReadBarrier.WaitAsync(consensus, cancellation) is null)
                 {
                     return false;
                 }
 
-                await consensus.WaitForAppliedAsync(readIndex.Index, cancellation);
                 Volatile.Write(ref _confirmed, term);
             }
             catch (OperationCanceledException)

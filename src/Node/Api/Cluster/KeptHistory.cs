@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
@@ -10,7 +11,8 @@ internal readonly record struct KeptHistory(long Oldest, long Newest, DateTimeOf
         using var rows = node.Store.Read();
         using var walk = rows.Changes(new ChangePlace(rows.OldestRevision, 0));
         return new(
-            rows.OldestRevision, rows.Position.Revision, walk.NextTransaction() ? DateTimeOffset.UnixEpoch.AddTicks(walk.Time * TimeSpan.TicksPerMicrosecond) : null);
+            rows.OldestRevision, rows.Position.Revision,
+            walk.NextTransaction() ? UnixTime.FromMicroseconds(walk.Time) : null);
     }
 
     /// <summary>The oldest revision alone, which takes no read of the change log.</summary>

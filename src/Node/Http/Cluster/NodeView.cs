@@ -82,7 +82,7 @@ internal static class NodeView
         pool.Used, pool.Guaranteed, pool.Limit, pool.Rejected);
 
     private static DateTimeOffset? TimeOf(long microseconds) =>
-        microseconds > 0 ? DateTimeOffset.UnixEpoch.AddTicks(microseconds * TimeSpan.TicksPerMicrosecond) : null;
+        microseconds > 0 ? UnixTime.FromMicroseconds(microseconds) : null;
 
     private static OwnCopyBody? ReadCopy(HttpServices api) =>
         api.Leaderless is { } node && (node.Tables.Leaderless.Count > 0 || node.LostFiles.Length > 0)

@@ -1,4 +1,5 @@
 using System.Globalization;
+using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Http.Locks;
 
@@ -7,6 +8,6 @@ internal static class Instant
 {
     /// <summary>RFC 3339, UTC, in microseconds.</summary>
     /// <param name="micros">Microseconds since 1970 (UTC).</param>
-    public static string Show(long micros) => DateTime.UnixEpoch.AddTicks(micros * TimeSpan.TicksPerMicrosecond)
+    public static string Show(long micros) => UnixTime.FromMicroseconds(micros).UtcDateTime
         .ToString("yyyy-MM-dd'T'HH:mm:ss.ffffff'Z'", CultureInfo.InvariantCulture);
 }

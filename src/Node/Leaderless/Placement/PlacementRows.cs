@@ -1,5 +1,6 @@
 using System.Text;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
@@ -32,16 +33,8 @@ internal sealed class PlacementLog(IConsensus consensus) : IPlacementLog
         consensus.ProposeAsync(transaction, Durability.Quorum, cancellation);
 
     /// <inheritdoc cref="LeaderlessOptions.CatchUp"/>
-    public async Task<bool> CatchUpAsync(CancellationToken cancellation)
-    {
-        if (await consensus.ConfirmLeadershipAsync(cancellation).ConfigureAwait(false) is not { } read)
-        {
-            return false;
-        }
-
-        await consensus.WaitForAppliedAsync(read.Index, cancellation).ConfigureAwait(false);
-        return true;
-    }
+    public async Task<bool> CatchUpAsync(CancellationToken cancellation) =>
+        await ReadBarrier.WaitAsync(consensus, cancellation).ConfigureAwait(false) is not null;
 }
 
 /// <summary>
