@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.IO.Hashing;
 using RaftCluster.Node.Consensus.Log.Disk;
 
 namespace RaftCluster.Node.Consensus.Log;
@@ -16,8 +15,7 @@ internal sealed class CommitNote(IDisk disk, string folder)
     /// <summary>Its name in the data folder.</summary>
     public const string FileName = "log.committed";
 
-    private const int Checked = 2 * sizeof(long);
-    private const int Bytes = Checked + sizeof(ulong);
+    private const int Bytes = (2 * sizeof(long)) + sizeof(ulong);
 
     private readonly string _path = Path.Combine(folder, FileName);
     private long _written;
@@ -26,7 +24,7 @@ internal sealed class CommitNote(IDisk disk, string folder)
     /// <exception cref="DiskException">The disk failed.</exception>
     public long Read(IRaftLog log)
     {
-        if (SmallFile.Read(disk, _path) is not { Length: Bytes } bytes || !IsWhole(bytes))
+        if (SmallFile.Read(disk, _path) is not { Length: Bytes } bytes || !SmallFile.HasValidChecksum(bytes))
         {
             return 0;
         }
@@ -47,7 +45,7 @@ internal sealed class CommitNote(IDisk disk, string folder)
         Span<byte> bytes = stackalloc byte[Bytes];
         BinaryPrimitives.WriteInt64LittleEndian(bytes, index);
         BinaryPrimitives.WriteInt64LittleEndian(bytes[sizeof(long)..], term);
-        BinaryPrimitives.WriteUInt64LittleEndian(bytes[Checked..], XxHash3.HashToUInt64(bytes[..Checked]));
+        SmallFile.WriteChecksum(bytes);
         try
         {
             using var file = disk.Open(_path, DiskOpen.Create);
@@ -59,7 +57,4 @@ internal sealed class CommitNote(IDisk disk, string folder)
             // The next call tries again. A disk that fails for good ends the node through its log.
         }
     }
-
-    private static bool IsWhole(ReadOnlySpan<byte> bytes) =>
-        XxHash3.HashToUInt64(bytes[..Checked]) == BinaryPrimitives.ReadUInt64LittleEndian(bytes[Checked..]);
 }

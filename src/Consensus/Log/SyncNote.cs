@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.IO.Hashing;
 using RaftCluster.Node.Consensus.Log.Disk;
 
 namespace RaftCluster.Node.Consensus.Log;
@@ -25,7 +24,6 @@ internal sealed class SyncNote(IDisk disk, string folder, Func<bool> counts) : I
 
     private const int Version = 1;
     private const int Bytes = 48;
-    private const int Checked = Bytes - 8;
 
     private IDiskFile? _file;
     private bool _isVoid;
@@ -38,7 +36,7 @@ internal sealed class SyncNote(IDisk disk, string folder, Func<bool> counts) : I
     public static SyncedUpTo? Read(IDisk disk, string folder) =>
         SmallFile.Read(disk, Path.Combine(folder, FileName)) is { Length: >= Bytes } bytes
         && bytes.AsSpan(0, 8).SequenceEqual(Magic)
-        && XxHash3.HashToUInt64(bytes.AsSpan(0, Checked)) == BinaryPrimitives.ReadUInt64LittleEndian(bytes.AsSpan(Checked))
+        && SmallFile.HasValidChecksum(bytes.AsSpan(0, Bytes))
         && BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(8)) == Version
             ? new SyncedUpTo(
                 BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(16)),
@@ -79,7 +77,7 @@ internal sealed class SyncNote(IDisk disk, string folder, Func<bool> counts) : I
         BinaryPrimitives.WriteInt64LittleEndian(bytes[16..], segment.Header.Sequence);
         BinaryPrimitives.WriteUInt64LittleEndian(bytes[24..], segment.Salt);
         BinaryPrimitives.WriteInt64LittleEndian(bytes[32..], end);
-        BinaryPrimitives.WriteUInt64LittleEndian(bytes[Checked..], XxHash3.HashToUInt64(bytes[..Checked]));
+        SmallFile.WriteChecksum(bytes);
         try
         {
             _file ??= disk.Open(Path.Combine(folder, FileName), DiskOpen.Create);

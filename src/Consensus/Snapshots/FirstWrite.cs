@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.IO.Hashing;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Consensus.Transport;
@@ -14,7 +13,7 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 internal sealed class FirstWrite
 {
     private const string FileName = "first-write";
-    private const int Checked = 3 * sizeof(long);
+    private const int Bytes = (3 * sizeof(long)) + sizeof(ulong);
 
     private readonly Lock _gate = new();
     private readonly IDisk _disk;
@@ -113,11 +112,11 @@ internal sealed class FirstWrite
     private void Write(Noted noted)
     {
         _noted = noted;
-        Span<byte> bytes = stackalloc byte[Checked + sizeof(ulong)];
+        Span<byte> bytes = stackalloc byte[Bytes];
         BinaryPrimitives.WriteInt64LittleEndian(bytes, noted.Index);
         BinaryPrimitives.WriteInt64LittleEndian(bytes[8..], noted.Term);
         BinaryPrimitives.WriteInt64LittleEndian(bytes[16..], noted.Time);
-        BinaryPrimitives.WriteUInt64LittleEndian(bytes[Checked..], XxHash3.HashToUInt64(bytes[..Checked]));
+        SmallFile.WriteChecksum(bytes);
         try
         {
             SmallFile.Replace(_disk, _path, bytes);
@@ -129,8 +128,7 @@ internal sealed class FirstWrite
     }
 
     private static Noted? Decode(ReadOnlySpan<byte> bytes) =>
-        bytes.Length == Checked + sizeof(ulong)
-        && XxHash3.HashToUInt64(bytes[..Checked]) == BinaryPrimitives.ReadUInt64LittleEndian(bytes[Checked..])
+        bytes.Length == Bytes && SmallFile.HasValidChecksum(bytes)
             ? new Noted(
                 BinaryPrimitives.ReadInt64LittleEndian(bytes),
                 BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]),

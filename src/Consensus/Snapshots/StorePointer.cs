@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.IO.Hashing;
 using System.Text;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
@@ -95,14 +94,14 @@ internal sealed record StorePointer(string Folder, long Index, long Term, Rebuil
         folder.CopyTo(bytes, 30);
         BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(30 + folder.Length), reason.Length);
         reason.CopyTo(bytes, 34 + folder.Length);
-        BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(bytes.Length - 8), XxHash3.HashToUInt64(bytes.AsSpan(0, bytes.Length - 8)));
+        SmallFile.WriteChecksum(bytes);
         return bytes;
     }
 
     private static StorePointer? Decode(ReadOnlySpan<byte> bytes)
     {
         if (bytes.Length < 42 || !bytes[..8].SequenceEqual(Magic)
-            || XxHash3.HashToUInt64(bytes[..^8]) != BinaryPrimitives.ReadUInt64LittleEndian(bytes[^8..])
+            || !SmallFile.HasValidChecksum(bytes)
             || BinaryPrimitives.ReadInt32LittleEndian(bytes[8..]) != Version)
         {
             return null;

@@ -47,9 +47,6 @@ internal static partial class Frame
     /// <summary>Who speaks this one can read a configuration whose members are known by names.</summary>
     public const ushort FirstWithNames = 6;
 
-    /// <summary>Since this one a node answers for its copies of leaderless tables.</summary>
-    public const ushort FirstWithCopies = 7;
-
     /// <summary>Since this one a leader heeds how far a follower has recovered from a lost disk.</summary>
     public const ushort FirstWithRecovery = 8;
 

@@ -54,6 +54,13 @@ internal sealed class FairQueue<TLane>(long capacity)
         return await place.Value.Task;
     }
 
+    /// <summary>Waits for a permit, which the caller releases by disposing it.</summary>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    public async ValueTask<Permit> AcquireAsync(TLane name, long cost, CancellationToken cancellation) =>
+        await EnterAsync(name, cost, cancellation)
+            ? new Permit(this, cost)
+            : throw new OperationCanceledException(cancellation);
+
     /// <summary>Ends a turn.</summary>
     public void Leave(long cost)
     {
@@ -116,6 +123,12 @@ internal sealed class FairQueue<TLane>(long capacity)
         }
 
         return next;
+    }
+
+    /// <summary>Admitted work. Dispose it exactly once.</summary>
+    public readonly struct Permit(FairQueue<TLane> queue, long cost) : IDisposable
+    {
+        public void Dispose() => queue.Leave(cost);
     }
 
     private sealed class Lane

@@ -15,7 +15,6 @@ internal sealed class NodeMetrics
     private readonly CollectorRegistry _registry = Prometheus.Metrics.NewCustomRegistry();
     private readonly List<ICollector> _collectors = [new RuntimeCollector()];
     private readonly List<(Sheet Sheet, ICollector Collector)> _featureCollectors = [];
-    private readonly AsyncLock _mutex = new();
     private readonly Sheet _sheet;
     private readonly IHistogram _syncs;
     private readonly ICounter _written;
@@ -73,34 +72,31 @@ internal sealed class NodeMetrics
         ? PrometheusConstants.OpenMetricsContentTypeWithVersionAndEncoding
         : PrometheusConstants.TextContentTypeWithVersionAndEncoding;
 
-    /// <summary>Writes all that there is to tell now.</summary>
+    /// <summary>Writes all that there is to tell now. Calls must not overlap, because they share a writer.</summary>
     /// <param name="to">Where to.</param>
     /// <param name="open">Whether as OpenMetrics, which can bear exemplars, rather than as Prometheus's text.</param>
     /// <param name="cancellation">The caller's.</param>
     /// <exception cref="OperationCanceledException">The call was cancelled.</exception>
     public async Task WriteAsync(Stream to, bool open, CancellationToken cancellation)
     {
-        using (await _mutex.TakeAsync(cancellation))
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        limit.CancelAfter(_timeLimit);
+        _sheet.Begin();
+        foreach (var collector in _collectors)
         {
-            using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-            limit.CancelAfter(_timeLimit);
-            _sheet.Begin();
-            foreach (var collector in _collectors)
-            {
-                await collector.CollectAsync(_sheet, limit.Token);
-            }
-
-            _sheet.End();
-            foreach (var (sheet, collector) in _featureCollectors)
-            {
-                sheet.Begin();
-                await collector.CollectAsync(sheet, limit.Token);
-                sheet.End();
-            }
-
-            await _registry.CollectAndExportAsTextAsync(
-                to, open ? ExpositionFormat.OpenMetricsText : ExpositionFormat.PrometheusText, cancellation);
+            await collector.CollectAsync(_sheet, limit.Token);
         }
+
+        _sheet.End();
+        foreach (var (sheet, collector) in _featureCollectors)
+        {
+            sheet.Begin();
+            await collector.CollectAsync(sheet, limit.Token);
+            sheet.End();
+        }
+
+        await _registry.CollectAndExportAsTextAsync(
+            to, open ? ExpositionFormat.OpenMetricsText : ExpositionFormat.PrometheusText, cancellation);
     }
 
     private ConsensusMeasures MeasuresOf(Sheet sheet)

@@ -1,3 +1,6 @@
+using System.Buffers.Binary;
+using System.IO.Hashing;
+
 namespace RaftCluster.Node.Consensus.Log.Disk;
 
 /// <summary>Files that are read and written as a whole.</summary>
@@ -34,4 +37,12 @@ internal static class SmallFile
         file.Read(0, content);
         return content;
     }
+
+    /// <summary>Fills the last eight bytes of a file's content with the checksum of the bytes before them.</summary>
+    public static void WriteChecksum(Span<byte> content) =>
+        BinaryPrimitives.WriteUInt64LittleEndian(content[^8..], XxHash3.HashToUInt64(content[..^8]));
+
+    /// <summary>Checks what <see cref="WriteChecksum"/> wrote. The content must have at least eight bytes.</summary>
+    public static bool HasValidChecksum(ReadOnlySpan<byte> content) =>
+        XxHash3.HashToUInt64(content[..^8]) == BinaryPrimitives.ReadUInt64LittleEndian(content[^8..]);
 }

@@ -27,22 +27,11 @@ internal sealed class DecodeTurns
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public async ValueTask<T> RunAsync<T>(string caller, long cost, Func<T> decode, CancellationToken stop)
     {
-        cost = Math.Min(cost, GrpcFrames.LongestMessage);
-        if (!await _queue.EnterAsync(caller, cost, stop))
-        {
-            throw new OperationCanceledException(stop);
-        }
+        using var permit = await _queue.AcquireAsync(caller, Math.Min(cost, GrpcFrames.LongestMessage), stop);
 
-        try
-        {
-            // The thread that has received the message also serves other connections.
-            await Task.Yield();
-            return decode();
-        }
-        finally
-        {
-            _queue.Leave(cost);
-        }
+        // The thread that has received the message also serves other connections.
+        await Task.Yield();
+        return decode();
     }
 
     /// <summary>Decodes short JSON at once, and long JSON in the caller's turn.</summary>

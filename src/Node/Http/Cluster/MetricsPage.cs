@@ -19,29 +19,15 @@ internal static class MetricsPage
         var open = call.Request.Headers.Accept.ToString().Contains(OpenMetrics, StringComparison.OrdinalIgnoreCase);
         // Whole before any of it goes out, so that a failure is a failure and not half a page.
         using var page = new MemoryStream();
-        await CollectInTurnAsync(call, page, open);
-        call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
-        call.Response.ContentType = NodeMetrics.ContentType(open);
-        call.Response.Headers.CacheControl = "no-store";
-        await call.EndAsync(page.GetBuffer().AsSpan(0, (int)page.Length));
-    }
-
-    private static async Task CollectInTurnAsync(Call call, MemoryStream page, bool open)
-    {
-        var turns = call.Node.ScrapeTurns;
-        if (!await turns.EnterAsync(call.Caller?.Name ?? "", cost: 1, call.Aborted))
-        {
-            throw new OperationCanceledException(call.Aborted);
-        }
-
-        try
+        using (await call.Node.ScrapeTurns.AcquireAsync(call.Caller?.Name ?? "", cost: 1, call.Aborted))
         {
             page.Capacity = 64 << 10;
             await call.Api.Diagnosis.Metrics.WriteAsync(page, open, call.Aborted);
         }
-        finally
-        {
-            turns.Leave(cost: 1);
-        }
+
+        call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
+        call.Response.ContentType = NodeMetrics.ContentType(open);
+        call.Response.Headers.CacheControl = "no-store";
+        await call.EndAsync(page.GetBuffer().AsSpan(0, (int)page.Length));
     }
 }
