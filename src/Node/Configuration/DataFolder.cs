@@ -68,7 +68,7 @@ public sealed class DataFolder : IDisposable
             {
                 if (Directory.Exists(System.IO.Path.Combine(path, LogName)))
                 {
-                    return Fault(path, $"holds a log but no {IdentityName}: whose it is can't be told");
+                    return Fault(path, $"holds a log but no {IdentityName}: its owner is unknown");
                 }
             }
             else if (NodeIdentity.Read(File.ReadAllBytes(file)) is { } found)

@@ -6,7 +6,8 @@ namespace RaftCluster.Node.Configuration;
 /// <summary>Reads a list of members: <c>n1=http://127.0.0.1:8001/127.0.0.1:7001,n2=…</c>.</summary>
 internal static class MemberList
 {
-    private const string Form = "a member is ID=http://HOST:PORT/HOST:PORT, its HTTP API before the slash and its peer address behind it";
+    private const string Form =
+        "a member is ID=http://HOST:PORT/HOST:PORT, its HTTP API before the slash and its peer address after it";
 
     /// <param name="text">The list.</param>
     /// <param name="fault">Told each thing that is wrong with it.</param>
@@ -44,7 +45,7 @@ internal static class MemberList
         }
 
         var (id, url, peer) = (item[..assigned], item[(assigned + 1)..slash], item[(slash + 1)..]);
-        var wrong = NodeName.IsValid(id) ? null : $"'{id}' is no name: {NodeName.Form}";
+        var wrong = NodeName.IsValid(id) ? null : $"'{id}' is not a valid name: {NodeName.Form}";
         Uri? readUrl = null;
         PeerAddress? readPeer = null;
         wrong ??= Addresses.ReadUrl(url, out readUrl) is { } badUrl ? $"'{url}' {badUrl}" : null;

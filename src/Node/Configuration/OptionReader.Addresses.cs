@@ -10,7 +10,8 @@ public sealed partial class OptionReader
 {
     private Uri Url(Member? self, TlsOptions? tls)
     {
-        var fallback = self?.Url ?? new Uri(tls is { IsOptional: false } ? "https://127.0.0.1:8001" : "http://127.0.0.1:8001");
+        var scheme = tls is { IsOptional: false } ? "https" : "http";
+        var fallback = self?.Url ?? new Uri($"{scheme}://{NodeOptions.DefaultHttp}");
         if (_stated["http"] is not { } stated)
         {
             return self is null ? fallback : Checked("members", fallback, tls);
@@ -30,8 +31,8 @@ public sealed partial class OptionReader
         if (tls is not { IsOptional: true } && tls is not null != (url.Scheme == Uri.UriSchemeHttps))
         {
             Fault(name, tls is not null
-                ? $"{Addresses.Show(url)} begins with http: with --tls-cert the API is at https"
-                : $"{Addresses.Show(url)} begins with https, which needs --tls-cert");
+                ? $"{Addresses.Show(url)} starts with http: with --tls-cert the API is at https"
+                : $"{Addresses.Show(url)} starts with https, which requires --tls-cert");
         }
 
         return url;
@@ -46,7 +47,7 @@ public sealed partial class OptionReader
             {
                 if (Is(alone))
                 {
-                    Fault(alone, "needs --tls-cert");
+                    Fault(alone, "requires --tls-cert");
                 }
             }
 
@@ -55,23 +56,24 @@ public sealed partial class OptionReader
 
         foreach (var missing in names.Where(name => !Is(name)))
         {
-            Fault(missing, $"is missing: it goes with --{Array.Find(names, Is)}");
+            Fault(missing, $"is missing: it is required with --{Array.Find(names, Is)}");
         }
 
         var name = Is("tls-name") ? Text("tls-name") : null;
         if (name is not null && Uri.CheckHostName(name) != UriHostNameType.Dns)
         {
-            Fault("tls-name", $"'{name}' is no DNS name: nodes.raft.example.com is one");
+            Fault("tls-name", $"'{name}' is not a DNS name, such as nodes.raft.example.com");
         }
 
         var (clients, isRequired) = (Is("tls-client-ca") ? ExistingFile("tls-client-ca") : null, Switch("tls-client-required"));
         if (clients is null && isRequired)
         {
-            Fault("tls-client-required", "needs --tls-client-ca: the CAs that sign clients' certificates");
+            Fault("tls-client-required", "requires --tls-client-ca: the CAs that sign clients' certificates");
         }
         else if (clients is not null && !isRequired && !Is("admin-token-file"))
         {
-            Fault("tls-client-ca", "keeps nobody out by itself: it needs --admin-token-file, --tls-client-required, or both");
+            Fault("tls-client-ca",
+                "does not restrict access by itself: it requires --admin-token-file, --tls-client-required, or both");
         }
 
         return Array.TrueForAll(names, Is)
@@ -81,7 +83,7 @@ public sealed partial class OptionReader
 
     private PeerAddress Peer(Member? self)
     {
-        var fallback = self?.Peer ?? new IPEndPoint(IPAddress.Loopback, 7001);
+        var fallback = self?.Peer ?? IPEndPoint.Parse(NodeOptions.DefaultPeer);
         if (_stated["peer"] is not { } stated)
         {
             return fallback;
@@ -105,7 +107,7 @@ public sealed partial class OptionReader
 
         if (!IPAddress.TryParse(stated.Text, out var address))
         {
-            Fault("listen", $"'{stated.Text}' is no IP address");
+            Fault("listen", $"'{stated.Text}' is not an IP address");
         }
 
         return address;
@@ -139,8 +141,9 @@ public sealed partial class OptionReader
     {
         if (!IPAddress.IsLoopback(address))
         {
-            Fault(name, $"{address} is not loopback: everyone who reaches it could read and write everything, "
-                + $"so it takes --tls-cert and --admin-token-file, {(Is("tls-optional") ? "without --tls-optional, " : "")}or --insecure");
+            Fault(name, $"{address} is not loopback: anyone who reaches it could read and write everything, "
+                + $"so it requires --tls-cert and --admin-token-file, "
+                + $"{(Is("tls-optional") ? "without --tls-optional, " : "")}or --insecure");
         }
     }
 
@@ -157,7 +160,8 @@ public sealed partial class OptionReader
         {
             if (host != "*" && Uri.CheckHostName(host) == UriHostNameType.Unknown)
             {
-                Fault(name, $"'{host}' is no name of a host: write it without scheme, port or path, as raft.example.com");
+                Fault(name,
+                    $"'{host}' is not a host name: write it without scheme, port or path, as in raft.example.com");
             }
         }
 

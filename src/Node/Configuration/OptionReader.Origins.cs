@@ -26,7 +26,7 @@ public sealed partial class OptionReader
             else
             {
                 Fault(name,
-                    $"'{text}' is no origin: write scheme, host and port without a path, as https://app.example");
+                    $"'{text}' is not an origin: write scheme, host and port without a path, as https://app.example");
             }
         }
 

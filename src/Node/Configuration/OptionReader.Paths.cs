@@ -15,7 +15,8 @@ public sealed partial class OptionReader
         {
             if (Directory.Exists(path) && Directory.EnumerateFileSystemEntries(path, content).Any())
             {
-                _warnings.Add($"{Where(name)} '{PathText.Show(path)}' {doubt}. The folder is there and has data, so it is used");
+                _warnings.Add(
+                    $"{Where(name)} '{PathText.Show(path)}' {doubt}. The folder exists and has data, so it is used");
             }
             else
             {

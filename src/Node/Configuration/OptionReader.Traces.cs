@@ -5,8 +5,6 @@ namespace RaftCluster.Node.Configuration;
 /// <content>Options about traces.</content>
 public sealed partial class OptionReader
 {
-    private static readonly (string, OtlpProtocol)[] _protocols = [("grpc", OtlpProtocol.Grpc), ("http", OtlpProtocol.Http)];
-
     private OtlpOptions? Otlp()
     {
         var isOn = Is("otlp-endpoint")
@@ -15,13 +13,27 @@ public sealed partial class OptionReader
         {
             if (Is(name) && !isOn)
             {
-                Fault(name, $"goes with --otlp-endpoint or {OtlpOptions.Variable}");
+                Fault(name, $"requires --otlp-endpoint or {OtlpOptions.Variable}");
             }
         }
 
-        return isOn
-            ? new OtlpOptions(Collector(), Is("otlp-protocol") ? Choice("otlp-protocol", OtlpProtocol.Grpc, _protocols) : null, Ratio())
-            : null;
+        return isOn ? new OtlpOptions(Collector(), Protocol(), Ratio()) : null;
+    }
+
+    private OtlpProtocol? Protocol()
+    {
+        switch (_stated["otlp-protocol"]?.Text.ToUpperInvariant())
+        {
+            case null:
+                return null;
+            case "GRPC":
+                return OtlpProtocol.Grpc;
+            case "HTTP":
+                return OtlpProtocol.Http;
+            default:
+                Fault("otlp-protocol", $"'{Raw("otlp-protocol")}' is not one of grpc, http");
+                return null;
+        }
     }
 
     private Uri? Collector()
@@ -33,13 +45,14 @@ public sealed partial class OptionReader
 
         if (!Uri.TryCreate(stated.Text, UriKind.Absolute, out var url) || url.Scheme is not ("http" or "https"))
         {
-            Fault("otlp-endpoint", $"'{stated.Text}' is no http:// or https:// address, as http://127.0.0.1:4317");
+            Fault("otlp-endpoint",
+                $"'{stated.Text}' is not an http:// or https:// address, such as http://127.0.0.1:4317");
             return null;
         }
 
         if (url.UserInfo.Length > 0)
         {
-            // Options are shown to who asks for them.
+            // The API reports the options, so they must not contain a secret.
             Fault("otlp-endpoint", "has a name or password in it: headers for the collector go into OTEL_EXPORTER_OTLP_HEADERS");
             return null;
         }
@@ -61,7 +74,7 @@ public sealed partial class OptionReader
 
         if (!double.TryParse(stated.Text, NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var ratio) || ratio is not (>= 0 and <= 1))
         {
-            Fault("trace-sample", $"'{stated.Text}' is no number from 0 to 1");
+            Fault("trace-sample", $"'{stated.Text}' is not a number from 0 to 1");
         }
 
         return ratio;

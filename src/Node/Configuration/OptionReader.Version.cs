@@ -18,7 +18,7 @@ public sealed partial class OptionReader
             return version;
         }
 
-        Fault("etcd-version", $"'{text}' is no version of etcd 3 or later: write three numbers, as in 3.6.5");
+        Fault("etcd-version", $"'{text}' is not a version of etcd 3 or later: write three numbers, as in 3.6.5");
         return NodeOptions.UsualEtcdVersion;
     }
 }

@@ -3,7 +3,6 @@ using System.Collections.Immutable;
 using System.Globalization;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Shared;
-using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Configuration;
 
@@ -27,11 +26,6 @@ public abstract record OptionsRead
 /// <summary>Reads and checks the options of a node; every fault is named, not only the first.</summary>
 public sealed partial class OptionReader
 {
-    private const long Year = 365L * 86_400_000;
-
-    /// <summary>In milliseconds: what a timer takes is a little more.</summary>
-    private const long LongestTimer = 49L * 86_400_000;
-
     private readonly List<string> _faults = [];
     private readonly List<string> _warnings = [];
     private readonly OptionSources _stated;
@@ -65,14 +59,12 @@ public sealed partial class OptionReader
 
     private NodeOptions Read()
     {
-        var node = Name("node", fallback: null);
+        var node = Name("node");
         var members = Members();
         var self = members.FirstOrDefault(member => member.Id == node);
         var tls = Tls();
         var http = Url(self, tls);
         var peer = Peer(self);
-        var insecure = Switch("insecure");
-        var cluster = Name("cluster", "raft");
         var join = Join();
         if (join is not null && self is null)
         {
@@ -87,82 +79,36 @@ public sealed partial class OptionReader
             CheckSelf(node, http, peer, self);
         }
 
-        var listen = Listen();
-        CheckListen(http, peer, listen, insecure || (tls is { IsOptional: false } && (tls.IsClientRequired || Is("admin-token-file"))));
         var options = new NodeOptions
         {
             Node = node,
             Data = Folder("data", DataFolder.IdentityName),
             Http = http,
             Peer = peer,
-            Listen = listen,
+            Listen = Listen(),
             Members = members,
             Join = join,
-            Promote = Choice("promote", Promotion.Auto, _promotions),
             Stated = new StatedOptions(Is("cluster"), Is("cluster-id"), Is("http"), Is("peer")),
             StatedAddresses = Is("members") ? members : [],
             StatedMembers = Is("members") && !members.IsEmpty ? [.. members.Select(member => member.Id)] : null,
-            Cluster = cluster,
-            ClusterId = ClusterId(cluster, members),
-            Site = Is("site") ? Name("site", fallback: null) : null,
-            SiteTokens = Is("site-tokens") ? ExistingFile("site-tokens") : null,
-            SiteAuthorities = Is("site-ca") ? ExistingFile("site-ca") : null,
-            SiteBacklog = Time("site-backlog", 604_800_000, least: 1000, most: Year),
-            Insecure = insecure,
+            // Set below, because it depends on --cluster.
+            ClusterId = 0,
             Tls = tls,
-            AdminTokenFile = Is("admin-token-file") ? ExistingFile("admin-token-file") : null,
-            ElectionTimeout = Time("election-timeout", 600, least: 50, most: 60_000),
-            HeartbeatInterval = Time("heartbeat-interval", 100, least: 10, most: 20_000),
-            Failover = Choice("failover", FailoverMode.Automatic, _failovers),
-            NeedsAllToBegin = Choice("first-start", false, _firstStarts),
-            StateVersion = Number("state-version", EntryCodec.Format, least: ConsensusOptions.FirstVersion, most: EntryCodec.Format),
-            MaxValue = (int)Size("max-value", 1 << 20, least: 1, most: 4 << 20),
-            IdempotencyKeep = Time("idempotency-keep", 86_400_000, least: 1000, most: int.MaxValue),
-            IdempotencyKeys = Count("idempotency-keys", 2_000_000, least: 1, most: 10_000_000),
-            MaxClockSkew = Time("max-clock-skew", 30_000, least: 100, most: 86_400_000),
-            AcceptHistoryTime = Switch("accept-history-time"),
-            SnapshotLog = Size("snapshot-log", 128 << 20, least: 1 << 20, most: 1L << 40),
-            SnapshotInterval = Time("snapshot-interval", 3_600_000, least: 1000, most: int.MaxValue),
-            KeepLog = Size("keep-log", 64 << 20, least: 0, most: 1L << 40),
-            SnapshotRate = (int)Size("snapshot-rate", 32 << 20, least: 64 << 10, most: 1 << 30),
-            SnapshotAtOnce = Is("snapshot-rate") ? 0 : 64 << 20,
-            DiskReserve = _stated["disk-reserve"] is null ? null : Size("disk-reserve", 0, least: 0, most: 1L << 40),
-            Rebuild = Switch("rebuild"),
-            KeepHistory = Bound("keep-history", "forever", TimeSpan.FromHours(24), () => Time("keep-history", 86_400_000, least: 1000, most: Year)),
-            KeepRevisions = Bound("keep-revisions", "all", (long?)null, () => Number("keep-revisions", 0, least: 0, most: int.MaxValue)),
-            SweepRate = Number("sweep-rate", 20_000, least: 10, most: 10_000_000),
             EtcdVersion = EtcdVersion(),
-            EtcdMaxRequest = (int)Size("etcd-max-request", NodeOptions.UsualEtcdMaxRequest, least: 1, most: 10 << 20),
-            EtcdMaxOperations = Number("etcd-max-txn-ops", 128, least: 1, most: Transaction.MaximumOperations),
-            EtcdMetrics = Switch("etcd-metrics"),
-            CompareEvery = Time("compare-every", 3_600_000, least: 1000, most: 86_400_000),
-            CompareRate = Size("compare-rate", 16 << 20, least: 64 << 10, most: 1 << 30),
-            Zone = Is("zone") ? Name("zone", fallback: null) : null,
-            Weight = Number("weight", 100, least: 0, most: 10_000),
-            MoveRate = Size("move-rate", 32 << 20, least: 64 << 10, most: 1 << 30),
-            MaxConnections = Is("max-connections") ? Number("max-connections", 0, least: 1, most: 1_000_000) : null,
             HttpHosts = Hosts("http-hosts"),
             AllowedOrigins = Origins("allow-origin"),
             WebhookAllow = _stated["webhook-allow"] is { } allowed
                 ? WebhookAllowList.Read(allowed.Text, fault => Fault("webhook-allow", fault))
                 : WebhookAllowList.None,
-            FeedReaders = Number("feed-readers", 10_000, least: 0, most: 1_000_000),
-            FeedBuffer = Size("feed-buffer", 16 << 20, least: 64 << 10, most: 1L << 32),
-            FeedProgress = Time("feed-progress", 5_000, least: 100, most: 10_000),
-            FeedStall = Time("feed-stall", 10_000, least: 100, most: 600_000),
             BackupFolder = Is("backup-folder") ? Folder("backup-folder", "*") : null,
-            BackupEvery = Time("backup-every", 86_400_000, least: 1000, most: LongestTimer),
-            BackupKeep = Number("backup-keep", 7, least: 1, most: 10_000),
-            BackupIncrements = Number("backup-increments", 0, least: 0, most: 10_000),
-            Wait = Time("wait", 5_000, least: 0, most: 600_000),
-            ExitWithParent = Switch("exit-with-parent"),
-            LogLevel = Choice("log-level", LogLevel.Information, _levels),
-            LogFormat = Choice("log-format", LogFormat.Line, _formats),
             Otlp = Otlp(),
-            AuditLog = Is("audit-log") ? ExistingFile("audit-log") : null,
-            AuditSize = Size("audit-size", NodeOptions.DefaultAuditSize, least: 64 << 10, most: 1L << 40),
-            StatedValues = [.. OptionList.All.Where(line => _stated[line.Name] is not null).Select(line => (line.Name, _stated[line.Name]!.Value.Text))],
+            StatedValues =
+                [.. OptionList.All.Where(option => Is(option.Name)).Select(option => (option.Name, Raw(option.Name)))],
         };
+        ReadDeclared(options);
+
+        var isSecured = tls is { IsOptional: false } && (tls.IsClientRequired || Is("admin-token-file"));
+        CheckListen(http, peer, options.Listen, options.Insecure || isSecured);
         if (_faults.Count == 0 && options.HeartbeatInterval * 3 > options.ElectionTimeout)
         {
             Fault("heartbeat-interval", $"{Duration.Format(options.HeartbeatInterval)} is too long: three must fit into the "
@@ -171,49 +117,66 @@ public sealed partial class OptionReader
 
         if (options.Failover == FailoverMode.Manual && members.Length == 1)
         {
-            Fault("failover", "can't be manual: this node is the whole cluster, and leads from its start");
+            Fault("failover", "can't be manual: this node is the only member, so it always leads");
         }
 
         if (join is null && Is("promote"))
         {
-            Fault("promote", "goes with --join; a member's way to a vote is changed with 'raftctl member'");
+            Fault("promote", "requires --join; use 'raftctl member' to change how a member is promoted");
         }
 
-        foreach (var name in (string[])["backup-every", "backup-keep", "backup-increments"])
+        return options with
         {
-            if (Is(name) && !Is("backup-folder"))
-            {
-                Fault(name, "goes with --backup-folder");
-            }
-        }
-
-        return options with { Warnings = [.. _warnings] };
+            ClusterId = ClusterId(options.Cluster, members),
+            // A specified rate applies from the first byte.
+            SnapshotAtOnce = Is("snapshot-rate") ? 0 : options.SnapshotAtOnce,
+            Warnings = [.. _warnings],
+        };
     }
 
-    private static readonly (string, LogLevel)[] _levels =
-    [
-        ("trace", LogLevel.Trace), ("debug", LogLevel.Debug), ("info", LogLevel.Information),
-        ("warning", LogLevel.Warning), ("error", LogLevel.Error), ("none", LogLevel.None),
-        ("warn", LogLevel.Warning), ("information", LogLevel.Information),
-    ];
+    /// <summary>Parses each specified option that is not custom, and overwrites its property's default.</summary>
+    private void ReadDeclared(NodeOptions options)
+    {
+        foreach (var (option, property) in OptionList.Declared.Where(entry => Is(entry.Option.Name)))
+        {
+            if (option.Requires is { } required && !Is(required))
+            {
+                Fault(option.Name, $"requires --{required}");
+            }
 
-    /// <summary>Words of other programs' options, which help leaves out.</summary>
-    private static readonly string[] _otherWords = ["warn", "information"];
+            if (Raw(option.Name).Equals(option.Unlimited, StringComparison.OrdinalIgnoreCase))
+            {
+                property.SetValue(options, null);
+            }
+            else if (Parse(option, property.PropertyType) is { } value)
+            {
+                var type = Nullable.GetUnderlyingType(property.PropertyType) ?? property.PropertyType;
+                property.SetValue(options, Convert.ChangeType(value, type, CultureInfo.InvariantCulture));
+            }
+        }
+    }
 
-    private static readonly (string, Promotion)[] _promotions =
-        [("auto", Promotion.Auto), ("manual", Promotion.Manual), ("never", Promotion.Never)];
-
-    private static readonly (string, bool)[] _firstStarts = [("majority", false), ("all", true)];
-
-    private static readonly (string, FailoverMode)[] _failovers = [("automatic", FailoverMode.Automatic), ("manual", FailoverMode.Manual)];
-
-    private static readonly (string, LogFormat)[] _formats = [("line", LogFormat.Line), ("json", LogFormat.Json)];
+    /// <returns>Null for a custom option. An invalid value is reported, and may also return null.</returns>
+    private object? Parse(OptionAttribute option, Type type) => option switch
+    {
+        SwitchOptionAttribute => Switch(option.Name),
+        NameOptionAttribute => Name(option.Name),
+        FileOptionAttribute => ExistingFile(option.Name),
+        TimeOptionAttribute time => Time(time),
+        SizeOptionAttribute size => Size(size),
+        NumberOptionAttribute number => Number(number),
+        ChoiceOptionAttribute choice => Choice(choice, type),
+        _ => null,
+    };
 
     private void Fault(string name, string what) => _faults.Add($"{Where(name)} {what}");
 
     private string Where(string name) => _stated[name]?.Where ?? "--" + name;
 
     private bool Is(string name) => _stated[name] is not null;
+
+    /// <summary>The text of an option that is known to be specified.</summary>
+    private string Raw(string name) => _stated[name]!.Value.Text;
 
     private string Text(string name)
     {
@@ -235,17 +198,12 @@ public sealed partial class OptionReader
         return stated.Text;
     }
 
-    private string Name(string name, string? fallback)
+    private string Name(string name)
     {
-        if (_stated[name] is null && fallback is not null)
-        {
-            return fallback;
-        }
-
         var text = Text(name);
         if (text.Length > 0 && !NodeName.IsValid(text))
         {
-            Fault(name, $"'{text}' is no name: {NodeName.Form}");
+            Fault(name, $"'{text}' is not a valid name: {NodeName.Form}");
         }
 
         return text;
@@ -270,99 +228,64 @@ public sealed partial class OptionReader
         }
     }
 
-    private TimeSpan Time(string name, int fallback, int least, long most)
+    private TimeSpan? Time(TimeOptionAttribute option)
     {
-        var duration = TimeSpan.FromMilliseconds(fallback);
-        if (_stated[name] is not { } stated)
+        var text = Raw(option.Name);
+        if (!Duration.TryParse(text, out var time))
         {
-            return duration;
+            Fault(option.Name, $"'{text}' is not a duration: {Duration.Form}");
+            return null;
         }
 
-        if (!Duration.TryParse(stated.Text, out duration))
+        if (time < option.Min || time > option.Max)
         {
-            Fault(name, $"'{stated.Text}' is no time: {Duration.Form}");
-        }
-        else if (duration.TotalMilliseconds < least || duration.TotalMilliseconds > most)
-        {
-            Fault(name, $"{stated.Text} is out of bounds: {Measures.Show(TimeSpan.FromMilliseconds(least))} "
-                + $"to {Measures.Show(TimeSpan.FromMilliseconds(most))}");
+            Fault(option.Name, $"{text} is out of range: {Measures.Show(option.Min)} to {Measures.Show(option.Max)}");
+            return null;
         }
 
-        return duration;
+        return time;
     }
 
-    private int Number(string name, int fallback, int least, int most)
+    private long? Size(SizeOptionAttribute option)
     {
-        if (_stated[name] is not { } stated)
+        var text = Raw(option.Name);
+        if (!ByteSize.TryParse(text, out var bytes))
         {
-            return fallback;
+            Fault(option.Name, $"'{text}' is not a size: {ByteSize.Form}");
+            return null;
         }
 
-        var isNumber = int.TryParse(stated.Text, NumberStyles.None, CultureInfo.InvariantCulture, out var number);
-        if (!isNumber || number < least || number > most)
+        if (bytes < option.Min || bytes > option.Max)
         {
-            Fault(name, $"'{stated.Text}' is no number from {least} to {most}");
+            Fault(option.Name, $"{text} is out of range: {ByteSize.Show(option.Min)} to {ByteSize.Show(option.Max)}");
+            return null;
+        }
+
+        return bytes;
+    }
+
+    private int? Number(NumberOptionAttribute option)
+    {
+        var text = Raw(option.Name);
+        var isNumber = int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number);
+        if (!isNumber || number < option.Min || number > option.Max)
+        {
+            Fault(option.Name, $"'{text}' is not an integer from {option.Min} to {option.Max}");
+            return null;
         }
 
         return number;
     }
 
-    /// <summary>A bound that a word lifts.</summary>
-    private T? Bound<T>(string name, string none, T? fallback, Func<T> read)
-        where T : struct =>
-        _stated[name] is not { } stated ? fallback : stated.Text.Equals(none, StringComparison.OrdinalIgnoreCase) ? null : read();
-
-    private long Size(string name, long fallback, long least, long most)
+    private object? Choice(ChoiceOptionAttribute option, Type type)
     {
-        if (_stated[name] is not { } stated)
+        var text = Raw(option.Name);
+        if (option.ValueOf(text) is not { } name)
         {
-            return fallback;
+            Fault(option.Name, $"'{text}' is not one of {string.Join(", ", option.Words)}");
+            return null;
         }
 
-        if (!ByteSize.TryParse(stated.Text, out var bytes))
-        {
-            Fault(name, $"'{stated.Text}' is no size: {ByteSize.Form}");
-        }
-        else if (bytes < least || bytes > most)
-        {
-            Fault(name, $"{stated.Text} is out of bounds: {ByteSize.Show(least)} to {ByteSize.Show(most)}");
-        }
-
-        return Math.Clamp(bytes, least, most);
-    }
-
-    private int Count(string name, int fallback, int least, int most)
-    {
-        if (_stated[name] is not { } stated)
-        {
-            return fallback;
-        }
-
-        if (!int.TryParse(stated.Text, NumberStyles.None, CultureInfo.InvariantCulture, out var count) || count < least || count > most)
-        {
-            Fault(name, $"'{stated.Text}' is no whole number from {least} to {most}");
-            return fallback;
-        }
-
-        return count;
-    }
-
-    private T Choice<T>(string name, T fallback, (string Text, T Value)[] choices)
-    {
-        if (_stated[name] is not { } stated)
-        {
-            return fallback;
-        }
-
-        foreach (var (text, value) in choices)
-        {
-            if (text.Equals(stated.Text, StringComparison.OrdinalIgnoreCase))
-            {
-                return value;
-            }
-        }
-
-        Fault(name, $"'{stated.Text}' is none of {string.Join(", ", choices.Select(choice => choice.Text).Where(text => !_otherWords.Contains(text)))}");
-        return fallback;
+        return type == typeof(bool) ? bool.Parse(name) : Enum.Parse(type, name, ignoreCase: true);
     }
 }

@@ -58,7 +58,9 @@ internal sealed class OptionSources
             else if (Array.Find(OptionList.All, line => line.Flag == flag) is not { } option)
             {
                 var hint = NearestName.Hint(flag, OptionList.All.Select(line => line.Flag));
-                _faults.Add(flag.StartsWith('-') ? $"{flag} is no option{hint}" : $"'{argument}' belongs to no option{hint}");
+                _faults.Add(flag.StartsWith('-')
+                    ? $"{flag} is not a known option{hint}"
+                    : $"'{argument}' is an unexpected argument{hint}");
                 // Its value, if it has one, is no fault of its own.
                 at += assigned < 0 && flag.StartsWith('-') && HasValueAt(arguments, at + 1) ? 1 : 0;
             }
@@ -76,7 +78,7 @@ internal sealed class OptionSources
             }
             else
             {
-                _faults.Add($"{flag} needs a value: {option.Help}");
+                _faults.Add($"{flag} requires a value: {OptionList.Describe(option)}");
             }
         }
     }
@@ -88,7 +90,7 @@ internal sealed class OptionSources
     {
         if (!TryState(name, text, where))
         {
-            _faults.Add($"{where} is stated twice");
+            _faults.Add($"{where} is specified twice");
         }
     }
 
@@ -112,7 +114,8 @@ internal sealed class OptionSources
             }
             else
             {
-                _faults.Add($"{variable} is no variable of a node{NearestName.Hint(variable, OptionList.All.Select(line => line.Variable))}");
+                var hint = NearestName.Hint(variable, OptionList.All.Select(line => line.Variable));
+                _faults.Add($"{variable} is not a known variable{hint}");
             }
         }
     }
@@ -137,7 +140,7 @@ internal sealed class OptionSources
             using var file = JsonDocument.Parse(text, new JsonDocumentOptions { AllowTrailingCommas = true, CommentHandling = JsonCommentHandling.Skip });
             if (file.RootElement.ValueKind != JsonValueKind.Object)
             {
-                _faults.Add($"{config.Where} {config.Text} holds no JSON object");
+                _faults.Add($"{config.Where} {config.Text} does not contain a JSON object");
                 return;
             }
 
@@ -150,11 +153,12 @@ internal sealed class OptionSources
         }
         catch (JsonException broken)
         {
-            _faults.Add($"{config.Where} {config.Text} is no JSON: line {broken.LineNumber + 1}, byte {broken.BytePositionInLine + 1}");
+            _faults.Add($"{config.Where} {config.Text} is not valid JSON: "
+                + $"line {broken.LineNumber + 1}, byte {broken.BytePositionInLine + 1}");
         }
         catch (InvalidOperationException)
         {
-            _faults.Add($"{config.Where} {config.Text} has half a character in a string: \\ud800 to \\udfff stand in pairs");
+            _faults.Add($"{config.Where} {config.Text} has an unpaired surrogate (\\ud800 to \\udfff) in a string");
         }
         catch (Exception unread) when (unread is IOException or UnauthorizedAccessException or ArgumentException)
         {
@@ -171,14 +175,16 @@ internal sealed class OptionSources
         var where = $"\"{property.Name}\" in {file}";
         if (Array.Find(OptionList.All, line => line.Name == property.Name && line != OptionList.Config) is not { } option)
         {
-            _faults.Add($"{where} is no option{NearestName.Hint(property.Name, OptionList.All.Select(line => line.Name))}");
+            var hint = NearestName.Hint(property.Name, OptionList.All.Select(line => line.Name));
+            _faults.Add($"{where} is not a known option{hint}");
             return;
         }
 
         if (!isFirst)
         {
             // It was always so, and a node that runs with such a file must start again.
-            _warnings.Add($"{where} stands there twice: the first one counts, and this one, {property.Value.GetRawText()}, does not");
+            _warnings.Add(
+                $"{where} is a duplicate: the first value is used, and {property.Value.GetRawText()} is ignored");
             return;
         }
 
@@ -200,7 +206,7 @@ internal sealed class OptionSources
         {
             _faults.Add(option.Name == "members"
                 ? $"{where} must be an object: {{\"n1\": \"http://127.0.0.1:8001/127.0.0.1:7001\"}}"
-                : $"{where} must be a string, a number or a truth value");
+                : $"{where} must be a string, a number or a boolean");
             return;
         }
 

@@ -33,7 +33,7 @@ public sealed class WebhookAllowList
         {
             if (ReadRule(entry) is not { } rule)
             {
-                fault($"'{entry}' is no host or network: write it without a path, as hooks.example.com, "
+                fault($"'{entry}' is not a host or network: write it without a path, as hooks.example.com, "
                     + "*.example.com, 10.1.0.0/16 or http://10.1.2.3:8080");
                 continue;
             }
@@ -61,7 +61,7 @@ public sealed class WebhookAllowList
         var host = HostOf(url);
         if (host.Length is 0 or > 253)
         {
-            return "the URL's host is no valid name";
+            return "the URL's host is not a valid name";
         }
 
         if (IPAddress.TryParse(host, out var address))
@@ -95,7 +95,7 @@ public sealed class WebhookAllowList
         if (networks.Length == 0 && special is not null)
         {
             var subject = IPAddress.TryParse(host, out _) ? $"{reached} is" : $"{host} resolves to {reached}, which is";
-            return $"{subject} no public address: add it or its network to {Option} of every node";
+            return $"{subject} not a public address: add it or its network to {Option} of every node";
         }
 
         if (networks.Length == 0 && named.Length == 0)

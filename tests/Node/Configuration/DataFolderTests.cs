@@ -154,7 +154,7 @@ public sealed class DataFolderTests : IDisposable
     {
         Directory.CreateDirectory(Path.Combine(Data, "log"));
 
-        AssertRefused("holds a log but no identity.json: whose it is can't be told", Identity());
+        AssertRefused("holds a log but no identity.json: its owner is unknown", Identity());
     }
 
     [Fact]

@@ -176,18 +176,18 @@ public sealed class OptionReaderTests
     public static TheoryData<string, string> Faults => new()
     {
         { "--data d", "--node is missing: this node's id: 1 to 64 letters, digits, '-', '_' or '.'" },
-        { "--node n1", "--data is missing: where this node keeps its data; made when it is not there" },
-        { "--node n/1 --data d", "--node 'n/1' is no name: 1 to 64 letters, digits, '-', '_' or '.'" },
-        { "--node n1 --data d --nodes 3", "--nodes is no option; did you mean --node?" },
-        { "--node n1 --data d --election-timeuot=1s", "--election-timeuot is no option; did you mean --election-timeout?" },
-        { "--node n1 --data d stray", "'stray' belongs to no option" },
-        { "--node n1 --data d --node n2", "--node is stated twice" },
-        { "--node n1 --data d --wait", "--wait needs a value: how long a request waits if it does not say so itself (default 5s)" },
-        { "--node n1 --data d --wait 5", "--wait '5' is no time: a number and a unit: 500ms, 5s, 2m, 1h or 7d" },
-        { "--node n1 --data d --wait 11m", "--wait 11m is out of bounds: 0ms to 10m" },
-        { "--node n1 --data d --max-value 1mbit", "--max-value '1mbit' is no size: a number of bytes, or one with a unit: 4096, 64KiB, 1MiB" },
-        { "--node n1 --data d --max-value 5MiB", "--max-value 5MiB is out of bounds: 1 B to 4 MiB" },
-        { "--node n1 --data d --http https://127.0.0.1:1", "--http https://127.0.0.1:1 begins with https, which needs --tls-cert" },
+        { "--node n1", "--data is missing: where this node stores its data; created if it does not exist" },
+        { "--node n/1 --data d", "--node 'n/1' is not a valid name: 1 to 64 letters, digits, '-', '_' or '.'" },
+        { "--node n1 --data d --nodes 3", "--nodes is not a known option; did you mean --node?" },
+        { "--node n1 --data d --election-timeuot=1s", "--election-timeuot is not a known option; did you mean --election-timeout?" },
+        { "--node n1 --data d stray", "'stray' is an unexpected argument" },
+        { "--node n1 --data d --node n2", "--node is specified twice" },
+        { "--node n1 --data d --wait", "--wait requires a value: the timeout of a request that specifies none (default 5s)" },
+        { "--node n1 --data d --wait 5", "--wait '5' is not a duration: a number and a unit: 500ms, 5s, 2m, 1h or 7d" },
+        { "--node n1 --data d --wait 11m", "--wait 11m is out of range: 0ms to 10m" },
+        { "--node n1 --data d --max-value 1mbit", "--max-value '1mbit' is not a size: a number of bytes, or one with a unit: 4096, 64KiB, 1MiB" },
+        { "--node n1 --data d --max-value 5MiB", "--max-value 5MiB is out of range: 1 B to 4 MiB" },
+        { "--node n1 --data d --http https://127.0.0.1:1", "--http https://127.0.0.1:1 starts with https, which requires --tls-cert" },
         { "--node n1 --data d --http http://127.0.0.1:1/x", "--http 'http://127.0.0.1:1/x' has more than http://HOST:PORT" },
         { "--node n1 --data d --http http://db1:1", "--listen is missing: db1 is a name: --listen must say on which address of this machine to listen (0.0.0.0 for all)" },
         { "--node n1 --data d --peer db1:1", "--listen is missing: db1 is a name: --listen must say on which address of this machine to listen (0.0.0.0 for all)" },
@@ -197,45 +197,45 @@ public sealed class OptionReaderTests
         { "--node n1 --data d --peer db_1.:70000", "--peer 'db_1.:70000' is no HOST:PORT" },
         { "--node n1 --data d --peer 0.0.0.0:1", "--peer '0.0.0.0:1' can't be told to others: state the address of one interface" },
         { "--node n1 --data d --http http://0.0.0.0:1 --insecure", "--http 'http://0.0.0.0:1' can't be told to others: state the address of one interface" },
-        { "--node n1 --data d --http http://10.0.0.1:1", "--http 10.0.0.1 is not loopback: everyone who reaches it could read and write everything, so it takes --tls-cert and --admin-token-file, or --insecure" },
-        { "--node n1 --data d --peer 10.0.0.1:1", "--peer 10.0.0.1 is not loopback: everyone who reaches it could read and write everything, so it takes --tls-cert and --admin-token-file, or --insecure" },
-        { "--node n1 --data d --listen 0.0.0.0", "--listen 0.0.0.0 is not loopback: everyone who reaches it could read and write everything, so it takes --tls-cert and --admin-token-file, or --insecure" },
-        { "--node n1 --data d --listen all", "--listen 'all' is no IP address" },
+        { "--node n1 --data d --http http://10.0.0.1:1", "--http 10.0.0.1 is not loopback: anyone who reaches it could read and write everything, so it requires --tls-cert and --admin-token-file, or --insecure" },
+        { "--node n1 --data d --peer 10.0.0.1:1", "--peer 10.0.0.1 is not loopback: anyone who reaches it could read and write everything, so it requires --tls-cert and --admin-token-file, or --insecure" },
+        { "--node n1 --data d --listen 0.0.0.0", "--listen 0.0.0.0 is not loopback: anyone who reaches it could read and write everything, so it requires --tls-cert and --admin-token-file, or --insecure" },
+        { "--node n1 --data d --listen all", "--listen 'all' is not an IP address" },
         { "--node n1 --data d --peer 127.0.0.1", "--peer '127.0.0.1' is no HOST:PORT" },
         { "--node n4 --data d --members n1=http://127.0.0.1:1/127.0.0.1:2", "--members does not name this node, 'n4'" },
         { "--node n1 --data d --members n1=http://127.0.0.1:1/127.0.0.1:2 --http http://127.0.0.1:3", "--members has http://127.0.0.1:1 for n1, but --http is http://127.0.0.1:3" },
         { "--node n1 --data d --members n1=http://127.0.0.1:1/127.0.0.1:2,n2=http://127.0.0.1:1/127.0.0.1:4", "--members has 'n2=http://127.0.0.1:1/127.0.0.1:4' beside 'n1=http://127.0.0.1:1/127.0.0.1:2': ids and addresses must differ" },
-        { "--node n1 --data d --members n1=http://127.0.0.1:1/127.0.0.1:2,n2", "--members 'n2': a member is ID=http://HOST:PORT/HOST:PORT, its HTTP API before the slash and its peer address behind it" },
+        { "--node n1 --data d --members n1=http://127.0.0.1:1/127.0.0.1:2,n2", "--members 'n2': a member is ID=http://HOST:PORT/HOST:PORT, its HTTP API before the slash and its peer address after it" },
         { "--node n1 --data d --members n1=http://127.0.0.1:1/127.0.0.1:2,n2=http://127.0.0.1:3/no/pe:", "--members 'n2=http://127.0.0.1:3/no/pe:': 'http://127.0.0.1:3/no' has more than http://HOST:PORT" },
         { "--node n1 --data d --cluster-id 1f", "--cluster-id '1f' is not 16 hexadecimal digits" },
         { "--node n1 --data d --http ftp://127.0.0.1:1", "--http 'ftp://127.0.0.1:1' is no http://HOST:PORT" },
-        { "--node n1 --data d --tls-cert c --tls-key k --tls-ca a --http http://127.0.0.1:1", "--http http://127.0.0.1:1 begins with http: with --tls-cert the API is at https" },
-        { "--node n1 --data d --tls-name nodes.example", "--tls-name needs --tls-cert" },
-        { "--node n1 --data d --tls-optional", "--tls-optional needs --tls-cert" },
-        { "--node n1 --data d --tls-cert c --tls-key k --tls-ca a --tls-optional --admin-token-file t --listen 0.0.0.0", "--listen 0.0.0.0 is not loopback: everyone who reaches it could read and write everything, so it takes --tls-cert and --admin-token-file, without --tls-optional, or --insecure" },
-        { "--node n1 --data d --http https://127.0.0.1:1 --tls-cert c --tls-key k --tls-ca a --tls-name 10.0.0.1", "--tls-name '10.0.0.1' is no DNS name: nodes.raft.example.com is one" },
-        { "--node n1 --data d --tls-cert c --tls-ca a", "--tls-key is missing: it goes with --tls-cert" },
-        { "--node n1 --data d --tls-cert c --tls-key k --tls-ca a --listen 0.0.0.0", "--listen 0.0.0.0 is not loopback: everyone who reaches it could read and write everything, so it takes --tls-cert and --admin-token-file, or --insecure" },
+        { "--node n1 --data d --tls-cert c --tls-key k --tls-ca a --http http://127.0.0.1:1", "--http http://127.0.0.1:1 starts with http: with --tls-cert the API is at https" },
+        { "--node n1 --data d --tls-name nodes.example", "--tls-name requires --tls-cert" },
+        { "--node n1 --data d --tls-optional", "--tls-optional requires --tls-cert" },
+        { "--node n1 --data d --tls-cert c --tls-key k --tls-ca a --tls-optional --admin-token-file t --listen 0.0.0.0", "--listen 0.0.0.0 is not loopback: anyone who reaches it could read and write everything, so it requires --tls-cert and --admin-token-file, without --tls-optional, or --insecure" },
+        { "--node n1 --data d --http https://127.0.0.1:1 --tls-cert c --tls-key k --tls-ca a --tls-name 10.0.0.1", "--tls-name '10.0.0.1' is not a DNS name, such as nodes.raft.example.com" },
+        { "--node n1 --data d --tls-cert c --tls-ca a", "--tls-key is missing: it is required with --tls-cert" },
+        { "--node n1 --data d --tls-cert c --tls-key k --tls-ca a --listen 0.0.0.0", "--listen 0.0.0.0 is not loopback: anyone who reaches it could read and write everything, so it requires --tls-cert and --admin-token-file, or --insecure" },
         { "--node n1 --data d --insecure=perhaps", "--insecure 'perhaps' is neither true nor false" },
-        { "--node n1 --data d --log-level loud", "--log-level 'loud' is none of trace, debug, info, warning, error, none" },
+        { "--node n1 --data d --log-level loud", "--log-level 'loud' is not one of trace, debug, info, warning, error, none" },
         { "--node n1 --data d --heartbeat-interval 300ms", "--heartbeat-interval 300ms is too long: three must fit into the election timeout of 600ms" },
-        { "--node n1 --data d --state-version 1", "--state-version '1' is no number from 2 to 6" },
-        { "--node n1 --data d --state-version 7", "--state-version '7' is no number from 2 to 6" },
-        { "--node n1 --data d --failover never", "--failover 'never' is none of automatic, manual" },
-        { "--node n1 --data d --failover manual", "--failover can't be manual: this node is the whole cluster, and leads from its start" },
-        { "--node n1 --data d --trace-sample 1", "--trace-sample goes with --otlp-endpoint or OTEL_EXPORTER_OTLP_ENDPOINT" },
-        { "--node n1 --data d --otlp-endpoint collector:4317", "--otlp-endpoint 'collector:4317' is no http:// or https:// address, as http://127.0.0.1:4317" },
+        { "--node n1 --data d --state-version 1", "--state-version '1' is not an integer from 2 to 6" },
+        { "--node n1 --data d --state-version 7", "--state-version '7' is not an integer from 2 to 6" },
+        { "--node n1 --data d --failover never", "--failover 'never' is not one of automatic, manual" },
+        { "--node n1 --data d --failover manual", "--failover can't be manual: this node is the only member, so it always leads" },
+        { "--node n1 --data d --trace-sample 1", "--trace-sample requires --otlp-endpoint or OTEL_EXPORTER_OTLP_ENDPOINT" },
+        { "--node n1 --data d --otlp-endpoint collector:4317", "--otlp-endpoint 'collector:4317' is not an http:// or https:// address, such as http://127.0.0.1:4317" },
         { "--node n1 --data d --otlp-endpoint http://me:secret@collector", "--otlp-endpoint has a name or password in it: headers for the collector go into OTEL_EXPORTER_OTLP_HEADERS" },
-        { "--node n1 --data d --otlp-endpoint http://c --otlp-protocol thrift", "--otlp-protocol 'thrift' is none of grpc, http" },
-        { "--node n1 --data d --otlp-endpoint http://c --trace-sample 1.5", "--trace-sample '1.5' is no number from 0 to 1" },
-        { "--node n1 --data d --audit-size 1KiB", "--audit-size 1KiB is out of bounds: 64 KiB to 1 TiB" },
-        { "--node n1 --data d --idempotency-keep 720h", "--idempotency-keep 720h is out of bounds: 1s to 24d 20h" },
+        { "--node n1 --data d --otlp-endpoint http://c --otlp-protocol thrift", "--otlp-protocol 'thrift' is not one of grpc, http" },
+        { "--node n1 --data d --otlp-endpoint http://c --trace-sample 1.5", "--trace-sample '1.5' is not a number from 0 to 1" },
+        { "--node n1 --data d --audit-size 1KiB", "--audit-size 1KiB is out of range: 64 KiB to 1 TiB" },
+        { "--node n1 --data d --idempotency-keep 720h", "--idempotency-keep 720h is out of range: 1s to 24d 20h" },
         { "--node n1 --data \"/data/n1\"", "--data '\"/data/n1\"' has a quotation mark in it, \", which would be part of the name: write it without" },
         { "--node n1 --data ~/raft", "--data '~/raft' begins with ~, which nothing has replaced by your home folder: write the whole path" },
         { "--node n1 --data d --backup-folder '/backups'", "--backup-folder ''/backups'' has a quotation mark around it, ', which would be part of the name: write it without" },
         { "--node n1 --data d --audit-log ~/audit", "--audit-log '~/audit' begins with ~, which nothing has replaced by your home folder: write the whole path" },
-        { "--node n1 --data d --backup-every 1h", "--backup-every goes with --backup-folder" },
-        { "--node n1 --data d --backup-folder b --backup-keep 0", "--backup-keep '0' is no number from 1 to 10000" },
+        { "--node n1 --data d --backup-every 1h", "--backup-every requires --backup-folder" },
+        { "--node n1 --data d --backup-folder b --backup-keep 0", "--backup-keep '0' is not an integer from 1 to 10000" },
         { "--config /nowhere/at/all --node n1 --data d", "--config /nowhere/at/all can't be read: Could not find a part of the path '/nowhere/at/all'." },
     };
 
@@ -247,17 +247,17 @@ public sealed class OptionReaderTests
     [Fact]
     public void Every_fault_is_told_not_only_the_first() => Assert.Equal(
         [
-            "--bogus is no option",
-            "RAFT_DATTA is no variable of a node; did you mean RAFT_DATA?",
-            "RAFT_NODE 'a b' is no name: 1 to 64 letters, digits, '-', '_' or '.'",
-            "--data is missing: where this node keeps its data; made when it is not there",
-            "RAFT_WAIT 'x' is no time: a number and a unit: 500ms, 5s, 2m, 1h or 7d",
+            "--bogus is not a known option",
+            "RAFT_DATTA is not a known variable; did you mean RAFT_DATA?",
+            "RAFT_NODE 'a b' is not a valid name: 1 to 64 letters, digits, '-', '_' or '.'",
+            "--data is missing: where this node stores its data; created if it does not exist",
+            "RAFT_WAIT 'x' is not a duration: a number and a unit: 500ms, 5s, 2m, 1h or 7d",
         ],
         Faulty(["--bogus"], ("RAFT_DATTA", "d"), ("RAFT_NODE", "a b"), ("RAFT_WAIT", "x")));
 
     [Theory]
-    [InlineData("[]", "holds no JSON object")]
-    [InlineData("{ \"node\": }", "is no JSON: line 1, byte 11")]
+    [InlineData("[]", "does not contain a JSON object")]
+    [InlineData("{ \"node\": }", "is not valid JSON: line 1, byte 11")]
     public void A_file_that_is_no_set_of_options_is_told(string json, string what)
     {
         using var file = new TestFile(json);
@@ -270,7 +270,7 @@ public sealed class OptionReaderTests
     {
         using var file = new TestFile("node: n1");
 
-        Assert.Equal([$"--config {file.Path} is no JSON: line 1, byte 2"], Faulty(["--config", file.Path]));
+        Assert.Equal([$"--config {file.Path} is not valid JSON: line 1, byte 2"], Faulty(["--config", file.Path]));
         Assert.Contains("is a folder", Assert.Single(Faulty(["--config", Path.GetTempPath()])), StringComparison.Ordinal);
     }
 
@@ -293,7 +293,7 @@ public sealed class OptionReaderTests
         var options = Sound(["--config", file.Path]);
 
         Assert.Equal(TimeSpan.FromHours(1), options.KeepHistory);
-        Assert.Equal($"\"keep-history\" in {file.Path} stands there twice: the first one counts, and this one, \"48h\", does not", Assert.Single(options.Warnings));
+        Assert.Equal($"\"keep-history\" in {file.Path} is a duplicate: the first value is used, and \"48h\" is ignored", Assert.Single(options.Warnings));
     }
 
     [Fact]
@@ -321,7 +321,7 @@ public sealed class OptionReaderTests
         var options = Sound(["--node", "n1"], ("RAFT_DATA", odd));
 
         Assert.Equal(odd, options.Data);
-        Assert.Contains("The folder is there and has data, so it is used", Assert.Single(options.Warnings), StringComparison.Ordinal);
+        Assert.Contains("The folder exists and has data, so it is used", Assert.Single(options.Warnings), StringComparison.Ordinal);
         Directory.Delete(folder, recursive: true);
     }
 
@@ -346,9 +346,9 @@ public sealed class OptionReaderTests
 
         Assert.Equal(
             [
-                $"\"nod\" in {file.Path} is no option; did you mean node?",
-                $"\"wait\" in {file.Path} must be a string, a number or a truth value",
-                $"\"config\" in {file.Path} is no option; did you mean config?",
+                $"\"nod\" in {file.Path} is not a known option; did you mean node?",
+                $"\"wait\" in {file.Path} must be a string, a number or a boolean",
+                $"\"config\" in {file.Path} is not a known option; did you mean config?",
             ],
             Faulty(["--config", file.Path, "--node", "n1", "--data", "d"]));
     }
@@ -360,6 +360,15 @@ public sealed class OptionReaderTests
         Assert.All(OptionList.All, line => Assert.Contains($"{line.Flag} ", help.Text, StringComparison.Ordinal));
         var version = Assert.IsType<OptionsRead.Asked>(OptionReader.Read(["--version"], new Hashtable()));
         Assert.StartsWith("raftcluster-node 0.", version.Text, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Words_select_their_values_and_lift_limits()
+    {
+        var options = Sound(
+            ["--node=n1", "--data=d", "--first-start=ALL", "--keep-history=Forever", "--keep-revisions=7"]);
+
+        Assert.Equal((true, null, 7), (options.NeedsAllToBegin, options.KeepHistory, options.KeepRevisions));
     }
 
     private static NodeOptions Sound(string[] arguments, params (string, string)[] environment) =>

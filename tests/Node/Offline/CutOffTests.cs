@@ -104,7 +104,7 @@ public sealed class CutOffTests : IAsyncLifetime
             }
             else if (!isEmpty)
             {
-                Assert.Contains("no identity.json: whose it is can't be told", DataFolder.Open(data, out _)?.Message, StringComparison.Ordinal);
+                Assert.Contains("no identity.json: its owner is unknown", DataFolder.Open(data, out _)?.Message, StringComparison.Ordinal);
             }
 
             Assert.Equal(isEmpty ? ExitCode.Ok : ExitCode.DataFolder, await BackupCommand.RunAsync(restore[1..], TextWriter.Null, TextWriter.Null));

@@ -9,7 +9,7 @@ namespace RaftCluster.Tests.Node.Subscriptions.Webhooks;
 public sealed class AddressGuardTests
 {
     private const string Public = "93.184.216.34";
-    private const string NotPublic = "no public address";
+    private const string NotPublic = "not a public address";
     private const string NotAllowed = "is not allowed";
     private const string NeedsTls = "needs https";
 
@@ -114,7 +114,7 @@ public sealed class AddressGuardTests
 
         Assert.Contains(
             Assert.IsType<OptionsRead.Faulty>(read).Faults,
-            fault => fault.StartsWith($"--webhook-allow '{entry}' is no host or network", StringComparison.Ordinal));
+            fault => fault.StartsWith($"--webhook-allow '{entry}' is not a host or network", StringComparison.Ordinal));
     }
 
     private static Task<(IPAddress[] Addresses, string? Refusal)> AdmitAsync(string option, string url, string resolved)
