@@ -13,9 +13,6 @@ internal static class ShortLivedProcesses
         Environment.SetEnvironmentVariable("DOTNET_TC_CallCountThreshold", "1000");
         Environment.SetEnvironmentVariable("DOTNET_TieredPGO", "0");
 
-        // Most of these nodes never see a second election, so compiling its code ahead is waste. The chaos runs of .ci/run keep it on.
-        Environment.SetEnvironmentVariable("RAFTCLUSTER_REHEARSAL", "off");
-
         // The runtime would map each new piece of code twice.
         Environment.SetEnvironmentVariable("DOTNET_EnableWriteXorExecute", "0");
 

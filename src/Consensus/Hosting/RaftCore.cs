@@ -15,7 +15,7 @@ namespace RaftCluster.Node.Consensus.Hosting;
 
 /// <summary>
 /// Elections, replication, read indexes and changes of members, wired once. It has no rows, snapshots or sockets, so
-/// the node, its rehearsal and the simulations run the same core.
+/// the node and the simulations run the same core.
 /// </summary>
 internal sealed partial class RaftCore : IAsyncDisposable
 {

@@ -6,19 +6,11 @@ using RaftCluster.Node.Backups;
 using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Connections;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Elections;
 using RaftCluster.Node.Consensus.Hosting;
-using RaftCluster.Node.Consensus.Members;
-using RaftCluster.Node.Consensus.Raft;
-using RaftCluster.Node.Consensus.Reads;
-using RaftCluster.Node.Consensus.Rehearsals;
 using RaftCluster.Node.Consensus.Snapshots;
-using RaftCluster.Node.Consensus.Writes;
 using RaftCluster.Node.Consistency;
 using RaftCluster.Node.Diagnosis;
 using RaftCluster.Node.Faults;
-using RaftCluster.Node.Http;
-using RaftCluster.Node.Http.Listening;
 using RaftCluster.Node.Leaderless;
 using RaftCluster.Node.Leases;
 using RaftCluster.Node.Membership;
@@ -44,16 +36,6 @@ internal sealed partial class NodeHost(
     ILogger log,
     TimeProvider time)
 {
-    /// <summary>Whose methods a node first waits in when it leads, or ceases to.</summary>
-    private static readonly Type[] _ofLeaders =
-    [
-        typeof(Dispatcher), typeof(WriteRow), typeof(WritePath), typeof(Proposals), typeof(Proposer), typeof(PersistentLog),
-        typeof(HandOver), typeof(ConsensusParts), typeof(FollowerReadIndex), typeof(LeaseKeeper), typeof(LeaderWatch), typeof(VoterMatches),
-        typeof(Elector), typeof(RaftCore), typeof(RaftNode), typeof(KnownLeader), typeof(LeadershipChanges),
-        typeof(ClusterReadIndex), typeof(PeerService),
-        typeof(ConfigurationWatch), typeof(StateVersionGate),
-    ];
-
     /// <summary>How long each step of a stop may take before it is cut short.</summary>
     private static readonly TimeSpan _stepOfStop = TimeSpan.FromSeconds(5);
 
@@ -185,20 +167,14 @@ internal sealed partial class NodeHost(
                 : null;
             LogServing(log, options.Node, options.Cluster, Addresses.Show(options.Http), options.Peer.ToString(), Product.Version);
             LogMemory(log, plan.Heap >> 20, plan.Requests >> 20);
-            using var playing = new CancellationTokenSource();
-            var rehearsal = Rehearsal.IsOfUse && Environment.GetEnvironmentVariable("RAFTCLUSTER_REHEARSAL") != "off"
-                ? Rehearsal.WhenCalmAsync(consensus, log, new LogRing(time), time, _ofLeaders.Concat(ApiListener.OfRequests()), playing.Token)
-                : Task.CompletedTask;
             await using var announcer = AddressAnnouncer.Start(options, consensus, time, log);
             var signs = WatchdogNotifier.Start(options, supervisor, consensus, time, log);
             await Task.WhenAny(stop.Requested, consensus.Removed);
             var removed = consensus.Removed.IsCompletedSuccessfully ? await consensus.Removed : null;
             // No heartbeat is sent any more: a stop that hangs is ended by the time a stop may take.
             await signs.DisposeAsync();
-            await playing.CancelAsync();
             supervisor.Stopping(removed is null ? "hands over, and finishes what is under way" : removed);
             await StopAsync(api, consensus);
-            await rehearsal;
             return removed is null ? null : new StartFault(ExitCode.Removed, removed);
         }
         catch (Exception taken) when (taken is SocketException or IOException { InnerException: InvalidOperationException or SocketException })

@@ -1,6 +1,4 @@
-using System.Diagnostics.CodeAnalysis;
 using System.Net;
-using System.Reflection;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using RaftCluster.Node.Connections;
 using RaftCluster.Node.Security;
@@ -86,15 +84,6 @@ internal sealed class ApiListener : IDisposable
 
     /// <inheritdoc/>
     public void Dispose() => _server.Dispose();
-
-    /// <summary>The server's async methods that wait for the answer to a request, as the compiler's types for them; none when they are named otherwise.</summary>
-    [RequiresDynamicCode("It is for a runtime that compiles.")]
-    [RequiresUnreferencedCode("It is for a runtime that compiles.")]
-    public static IEnumerable<Type> OfRequests() =>
-        typeof(KestrelServer).Assembly.GetType("Microsoft.AspNetCore.Server.Kestrel.Core.Internal.Http.HttpProtocol")?
-            .GetNestedTypes(BindingFlags.NonPublic)
-            .Where(type => type.Name.StartsWith("<ProcessRequests", StringComparison.Ordinal) && type.GetGenericArguments().Length == 1)
-            .Select(type => type.MakeGenericType(typeof(ServedContext))) ?? [];
 
     private static KestrelServerOptions Options()
     {
