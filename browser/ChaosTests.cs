@@ -34,12 +34,12 @@ public sealed class ChaosTests
             await using var prometheus = await PrometheusServer.StartAsync(nodes);
             await using var stage = await Stage.BrowserAsync(new() { ViewportSize = new() { Width = 1280, Height = 900 }, ColorScheme = ColorScheme.Light });
             // Whoever is paused, one of two is not; the page asks all members through its own node.
-            var down = await Eventually.HasAsync("one node does not answer", _bound, () => DownAsync(prometheus));
+            var down = await Eventually.HasAsync("one node does not respond", _bound, () => DownAsync(prometheus));
             var watched = nodes.First(node => node != down);
             await stage.Page.GotoAsync($"http://{watched}/ui#/overview");
 
             await Assertions.Expect(stage.Page.Locator(".node.unreachable")).ToHaveCountAsync(1);
-            await Assertions.Expect(stage.Page.Locator(".alarm").Filter(new() { HasText = "does not answer" })).ToBeVisibleAsync();
+            await Assertions.Expect(stage.Page.Locator(".alarm").Filter(new() { HasText = "does not respond" })).ToBeVisibleAsync();
             await PictureAsync(stage, "fault-console");
             await prometheus.FiresAsync("RaftClusterNodeDown");
             await stage.Page.GotoAsync($"{prometheus.Url}classic/alerts");

@@ -46,7 +46,7 @@ public sealed partial class ClusterTests
 
         await Assertions.Expect(stage.Page.Locator(".node.unreachable .name")).ToHaveTextAsync(others[0].Id);
         await Assertions.Expect(stage.Page.Locator(".alarm.warning").Filter(new() { HasText = "The quorum is at risk: 2 of 3" })).ToContainTextAsync("raftctl doctor");
-        await Assertions.Expect(stage.Page.Locator(".alarm").Filter(new() { HasText = $"{others[0].Id} does not answer" })).ToBeVisibleAsync();
+        await Assertions.Expect(stage.Page.Locator(".alarm").Filter(new() { HasText = $"{others[0].Id} does not respond" })).ToBeVisibleAsync();
         await Assertions.Expect(stage.Page.Locator(".node.leader")).ToBeVisibleAsync();
 
         await Stage.KillAsync(others[1]);
@@ -57,7 +57,7 @@ public sealed partial class ClusterTests
         await Assertions.Expect(stage.Page.Locator("#where")).ToHaveTextAsync(new Regex($"{stage.Follower.Id}, .*no leader"));
 
         await stage.Page.GetByRole(AriaRole.Link, new() { Name = "Rows", Exact = true }).ClickAsync();
-        await Assertions.Expect(stage.Page.Locator(".notice.warn")).ToContainTextAsync($"Maybe old. This is {stage.Follower.Id}’s own copy at revision 1");
+        await Assertions.Expect(stage.Page.Locator(".notice.warn")).ToContainTextAsync($"Maybe old. This is {stage.Follower.Id}’s local replica at revision 1");
         await stage.Page.GetByRole(AriaRole.Link, new() { Name = "greeting" }).ClickAsync();
         await Assertions.Expect(stage.Page.Locator("#value")).ToHaveValueAsync("hello");
         await stage.Page.Locator("#value").FillAsync("new");
@@ -76,7 +76,7 @@ public sealed partial class ClusterTests
 
         await Stage.KillAsync(stage.Follower);
 
-        await Assertions.Expect(stage.Alarms.And(stage.Page.Locator(".critical"))).ToContainTextAsync($"{stage.Follower.Id}, which this page asks, does not answer any more.");
+        await Assertions.Expect(stage.Alarms.And(stage.Page.Locator(".critical"))).ToContainTextAsync($"{stage.Follower.Id}, which this page queries, does not respond any more.");
         await Assertions.Expect(stage.Page.Locator("#where")).ToHaveTextAsync(new Regex($"{stage.Follower.Id} is silent; as of ..:..:.., \\d+ s ago"));
         await Assertions.Expect(stage.Page.Locator("body")).ToHaveClassAsync("old");
         await Assertions.Expect(stage.Page.Locator(".node.leader")).ToBeVisibleAsync();
@@ -89,7 +89,7 @@ public sealed partial class ClusterTests
     [InlineData("rebuilding", "rows.sst is damaged", "Damage: n2 lost what it had on its disk")]
     [InlineData("lag", 20_000, "n2 is behind: it lacks 20,000 entries")]
     [InlineData("drained", true, "n2 is drained")]
-    [InlineData("lastContactMs", 9_000, "n2 answers here, but has been silent to the leader, n1")]
+    [InlineData("lastContactMs", 9_000, "n2 responds here, but has been silent to the leader, n1")]
     public async Task Each_alarm_says_what_is_so_what_to_do_and_the_command(string member, object value, string said)
     {
         await using var stage = await Stage.OpenAsync(nodes: 1);

@@ -53,14 +53,14 @@ public sealed class CopyTests
         await Assertions.Expect(page.Locator("#value")).ToHaveValueAsync("{\n  \"n\": 0\n}");
         await page.Locator("#value").FillAsync("""{"n":10}""");
         await stage.PressAsync("Create");
-        await stage.SaysAsync("Nobody knows");
+        await stage.SaysAsync("The outcome is unknown");
         await page.GetByRole(AriaRole.Link, new() { Name = "Look at the row" }).ClickAsync();
         await page.GetByRole(AriaRole.Button, new() { Name = "Leave" }).ClickAsync();
         await Assertions.Expect(page.Locator(".facts")).ToContainTextAsync("Version1");
 
         await page.Locator("#value").FillAsync("""{"n":15}""");
         await stage.PressAsync("Save");
-        await stage.SaysAsync("Nobody knows");
+        await stage.SaysAsync("The outcome is unknown");
 
         using var rows = System.Text.Json.JsonDocument.Parse(await stage.ReadAsync("/v1/tables/stock/rows"));
         var row = Assert.Single(rows.RootElement.GetProperty("items").EnumerateArray());

@@ -46,7 +46,7 @@ public sealed class RowTests
         await Assertions.Expect(events).ToHaveCountAsync(2);
 
         await stage.Page.GetByRole(AriaRole.Button, new() { Name = "Pause" }).ClickAsync();
-        await Assertions.Expect(stage.Page.Locator("#feed-status")).ToContainTextAsync("Paused; goes on at revision");
+        await Assertions.Expect(stage.Page.Locator("#feed-status")).ToContainTextAsync("Paused; continues at revision");
         await stage.PutAsync("a/3", "while it is paused");
         await stage.PutAsync("a/3", "and again");
         await stage.Page.GetByRole(AriaRole.Button, new() { Name = "Resume" }).ClickAsync();
@@ -129,8 +129,8 @@ public sealed class RowTests
         await stage.Page.Locator("#value").FillAsync("2");
         await stage.Page.GetByRole(AriaRole.Button, new() { Name = "Save" }).ClickAsync();
 
-        await Assertions.Expect(stage.Page.Locator(".notice.warn")).ToContainTextAsync("Nobody knows whether it was done.");
-        await stage.Page.GetByRole(AriaRole.Button, new() { Name = "Ask again" }).ClickAsync();
+        await Assertions.Expect(stage.Page.Locator(".notice.warn")).ToContainTextAsync("The outcome is unknown.");
+        await stage.Page.GetByRole(AriaRole.Button, new() { Name = "Retry" }).ClickAsync();
 
         await Assertions.Expect(stage.Page.Locator(".notice.good")).ToContainTextAsync("Saved as revision 2, version 2.");
         Assert.Equal(2, keys.Count);

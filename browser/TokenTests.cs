@@ -39,14 +39,14 @@ public sealed class TokenTests : IDisposable
         var dialog = stage.Page.GetByRole(AriaRole.Dialog);
         await stage.Page.GotoAsync($"{_url}/ui");
 
-        await Assertions.Expect(dialog).ToContainTextAsync("The node asks for a token");
+        await Assertions.Expect(dialog).ToContainTextAsync("The node requires a token");
         await stage.Page.Keyboard.TypeAsync("wrong");
         await stage.Page.Keyboard.PressAsync("Enter");
-        await Assertions.Expect(dialog).ToContainTextAsync("The node does not take this token");
+        await Assertions.Expect(dialog).ToContainTextAsync("The node does not accept this token");
         await stage.Page.Keyboard.PressAsync("Escape");
         await Assertions.Expect(dialog).ToHaveCountAsync(0);
         await Assertions.Expect(stage.Page.Locator("main h1")).ToBeFocusedAsync();
-        await Assertions.Expect(stage.Page.Locator("#where")).ToContainTextAsync("no answer");
+        await Assertions.Expect(stage.Page.Locator("#where")).ToContainTextAsync("no response");
 
         await stage.Page.Locator("#token").ClickAsync();
         await Assertions.Expect(stage.Page.GetByRole(AriaRole.Textbox, new() { Name = "Token" })).ToBeFocusedAsync();

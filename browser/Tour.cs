@@ -15,7 +15,7 @@ internal static class Tour
         new("definition-leaderless", "table/carts", ".kinds"),
         new("folders", "rows/kv", "table.rows"),
         new("columns", "rows/users", "table.rows"),
-        new("leaderless", "rows/carts", "#copies tbody td", "Show the copies"),
+        new("leaderless", "rows/carts", "#copies tbody td", "Show the replicas"),
         new("history", "row/kv/config%2Fweb", ".history li:nth-child(3)", "Show the history"),
         new("new-row", "new/users", ".verdict.good"),
         new("conflicts", "conflicts", ".picks", "Merge by hand"),

@@ -53,19 +53,19 @@ public static class ExitCodes
     public static IReadOnlyList<(int Code, string Meaning)> All { get; } =
     [
         (Ok, "done"),
-        (NotFound, "there is no such row, table, lease or lock, or nobody holds the lock"),
+        (NotFound, "there is no such row, table, lease or lock, or the lock is not held"),
         (Usage, "the command line is wrong"),
         (PreconditionFailed, "the precondition or the fence does not hold, and nothing changed (txn: 'else' was done)"),
         (Unavailable, "no node could be reached, or there is no leader; nothing changed"),
-        (OutcomeUnknown, "the outcome of the write is unknown; it is safe to repeat the command with its --idempotency-key"),
-        (Refused, "the cluster refused the request"),
+        (OutcomeUnknown, "the outcome of the write is unknown; it is safe to retry the command with its --idempotency-key"),
+        (Refused, "the cluster rejected the request"),
         (Local, "there is a problem on this machine: a file, a folder, a port, a node that does not start"),
         (ReplicasDiffer,
-            "nodes at the same revision hold different data, copies or sites differ, "
+            "nodes at the same revision hold different data, replicas or sites differ, "
             + "or sites were not wholly compared"),
         (NotOnEveryDisk, "the write is applied, but not on every voter's disk yet (--durability all)"),
         (Internal, "raftctl itself failed"),
-        (NotAcquired, "another owner holds the lock, and the wait is over"),
+        (NotAcquired, "another owner holds the lock, and the wait timed out"),
         (LockLost, "the lock or the leadership was lost while the command ran, and the command was stopped"),
         (CommandNotStarted, "the command to run under the lock can't be started"),
         (Interrupted, "raftctl was interrupted; a write under way may or may not have been applied"),

@@ -20,7 +20,7 @@ internal sealed record Failure(int ExitCode, string Code, string Message, string
         LockHeldException held => new(ExitCodes.NotAcquired, "held", FirstLine(held.Message), "'--wait 1m' waits for it."),
         FencedException fenced => new(
             ExitCodes.PreconditionFailed, fenced.Code ?? "fenced", fenced.Message,
-            "'raftctl lock status' shows the holder. Work that began under an earlier hold must stop."),
+            "'raftctl lock status' shows the holder. Work that started under an earlier fence must stop."),
         ClusterUnavailableException { Problem: not null } unavailable => new(
             ExitCodes.Unavailable, unavailable.Code ?? "unavailable", unavailable.Message,
             "A majority of the nodes must run; 'raftctl status' shows which do."),

@@ -14,14 +14,14 @@ internal sealed class GlobalOptions
 
     internal Option<string?> Endpoints { get; } = new("--endpoints", "-e")
     {
-        Description = "Base URLs of the nodes, comma separated. Default: RAFT_ENDPOINTS, or ports 8001 to 8003 of this machine, as 'raftctl up' takes them.",
+        Description = "Base URLs of the nodes, comma separated. Default: RAFT_ENDPOINTS, or ports 8001 to 8003 of this machine, which 'raftctl up' uses.",
         HelpName = "urls",
         Recursive = true,
     };
 
     internal Option<string?> TokenFile { get; } = new("--token-file")
     {
-        Description = "The file with the token, if the nodes ask for one. Default: RAFT_TOKEN_FILE, or the token in RAFT_TOKEN.",
+        Description = "The file with the token, if the nodes require one. Default: RAFT_TOKEN_FILE, or the token in RAFT_TOKEN.",
         HelpName = "file",
         Recursive = true,
     };

@@ -19,6 +19,6 @@ try
 }
 catch (Exception fault)
 {
-    await terminal.Error.WriteLineAsync($"raftctl: a fault in raftctl itself, please report it: {fault}");
+    await terminal.Error.WriteLineAsync($"raftctl: a bug in raftctl, please report it: {fault}");
     return ExitCodes.Internal;
 }

@@ -46,7 +46,7 @@ internal static class Raftctl
         if (Pattern(parsed) is { } pattern && !args.Contains("--json"))
         {
             await terminal.Error.WriteLineAsync(
-                $"raftctl: --prefix is how keys begin, and no pattern: write '{pattern.TrimEnd('*')}'. '{pattern}' means keys that have a * there.");
+                $"raftctl: --prefix is a key prefix, not a pattern: write '{pattern.TrimEnd('*')}'. '{pattern}' means keys that have a * there.");
         }
 
         var surroundings = new InvocationConfiguration

@@ -21,7 +21,7 @@ public readonly record struct Fence(string Lock, long Number)
     /// <exception cref="FormatException">It is no fence.</exception>
     public static Fence Parse(string text) => TryParse(text, out var fence)
         ? fence
-        : throw new FormatException($"'{text}' is no fence; it is written name;N, with N from 1.");
+        : throw new FormatException($"'{text}' is not a fence; it is written name;N, with N from 1.");
 
     /// <summary>Reads <c>name;N</c>, the name percent-encoded where it holds <c>, ; %</c> or what a header can't.</summary>
     /// <param name="text">The text.</param>

@@ -69,8 +69,8 @@ public partial class RaftClusterClient
             cancellation.ThrowIfCancellationRequested();
             var what = failed is not OperationCanceledException ? failed.GetBaseException().Message
                 : hasBegun ? "it fell silent"
-                : "it did not begin in time";
-            throw new ClusterUnavailableException($"No whole backup came from {endpoint.Authority}: {what}.", endpoint, failed);
+                : "it did not start in time";
+            throw new ClusterUnavailableException($"No complete backup came from {endpoint.Authority}: {what}.", endpoint, failed);
         }
     }
 

@@ -11,7 +11,7 @@ internal static class Addresses
     private const int LongestName = 230;
 
     private const string NoPeer = "is no HOST:PORT";
-    private const string ForAll = "can't be told to others: state the address of one interface";
+    private const string ForAll = "can't be advertised to other nodes: specify the address of one interface";
 
     /// <summary>Reads the base URL of a node: <c>http://HOST:PORT</c> or <c>https://HOST:PORT</c>, the host an IP address, <c>localhost</c>, or a DNS name.</summary>
     /// <returns>What is wrong with it, or null.</returns>

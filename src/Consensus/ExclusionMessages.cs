@@ -10,7 +10,7 @@ internal static class ExclusionMessages
 
     /// <summary>The words for two nodes that are not of one history.</summary>
     public static string TwoHistories(string one, string other) =>
-        $"{one} and {other} have different histories, because a majority began anew with empty folders or old "
+        $"{one} and {other} have different histories, because a majority restarted with empty folders or old "
         + "copies: to keep the older data, stop all nodes and run raftctl recover on a folder that has it; to keep the "
         + "newer, empty the older folders (docs/operate/backup.md)";
 

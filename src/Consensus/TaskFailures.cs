@@ -63,7 +63,7 @@ internal sealed partial class TaskFailures(ILogger logger, Action<int, string> s
     {
         OnFailure.EndNode => "the node ends",
         OnFailure.Restart => "it restarts after a pause",
-        _ => "the node goes on",
+        _ => "the node continues",
     };
 
     private static void WriteLine(int code, string message) => Console.Error.WriteLine(message);

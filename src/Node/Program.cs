@@ -42,7 +42,7 @@ if (args is ["openapi", ..])
 
 ProcessTuning.Apply();
 AppDomain.CurrentDomain.UnhandledException += (_, unhandled) =>
-    FailStop.Now(ExitCode.Internal, OneLine.Of(unhandled.ExceptionObject.ToString() ?? "an exception nobody expected"));
+    FailStop.Now(ExitCode.Internal, OneLine.Of(unhandled.ExceptionObject.ToString() ?? "an unexpected exception"));
 FailStop.OnBrokenInvariants();
 
 switch (OptionReader.Read(args, Environment.GetEnvironmentVariables()))

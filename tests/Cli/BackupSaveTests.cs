@@ -69,8 +69,8 @@ public sealed class BackupSaveTests : IDisposable
 
         Assert.True(await saving == ExitCodes.Ok, prompt.Error);
         Assert.Equal("n1", JsonDocument.Parse(prompt.Out).RootElement.GetProperty("node").GetString());
-        Assert.Contains("n2 does not answer, and is passed over", prompt.Error, StringComparison.Ordinal);
-        Assert.Contains("n3 does not answer, and is passed over", prompt.Error, StringComparison.Ordinal);
+        Assert.Contains("n2 does not respond, and is passed over", prompt.Error, StringComparison.Ordinal);
+        Assert.Contains("n3 does not respond, and is passed over", prompt.Error, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -91,7 +91,7 @@ public sealed class BackupSaveTests : IDisposable
         time.Advance(TimeSpan.FromSeconds(2.25));
 
         Assert.Equal(ExitCodes.Unavailable, await saving);
-        Assert.Contains("it did not begin in time", prompt.Error, StringComparison.Ordinal);
+        Assert.Contains("it did not start in time", prompt.Error, StringComparison.Ordinal);
         Assert.Contains("a longer --timeout", prompt.Error, StringComparison.Ordinal);
         Assert.Empty(Directory.GetFiles(_folder.Path));
     }
@@ -134,7 +134,7 @@ public sealed class BackupSaveTests : IDisposable
         // The base is of another cluster.
         await BackupFiles.IncrementAsync(node.Store, 4, _folder.Sub("stranger"));
         Assert.Equal(ExitCodes.Refused, await prompt.RunAsync("backup", "save", _folder.Sub("d"), "--since", _folder.Sub("stranger")));
-        Assert.Contains("the backup to go on is of cluster 0123456789abcdef", prompt.Error, StringComparison.Ordinal);
+        Assert.Contains("the base backup is from cluster 0123456789abcdef", prompt.Error, StringComparison.Ordinal);
         Assert.DoesNotContain(Directory.GetFiles(_folder.Path), file => Path.GetFileName(file).StartsWith('d'));
     }
 

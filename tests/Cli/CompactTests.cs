@@ -44,7 +44,7 @@ public sealed class CompactTests
     [InlineData("compact --keep 0", "--keep is a revision, from 1")]
     [InlineData("compact --keep x", "x")]
     [InlineData("compact --older soon", "'soon' is not a time")]
-    [InlineData("compact --keep 1 --older 1h", "state one")]
+    [InlineData("compact --keep 1 --older 1h", "specify one")]
     public async Task A_wrong_command_line_asks_nobody(string line, string said)
     {
         await using var node = await FakeNode.StartAsync();

@@ -14,10 +14,10 @@ public sealed class CopiesCommandTests
     [InlineData(Same, Same, ExitCodes.Ok, "^$")]
     [InlineData(Other, Same, ExitCodes.Ok, "^$")]
     [InlineData(Placed, Placed, ExitCodes.Ok, "^$")]
-    [InlineData(Other, Other, ExitCodes.ReplicasDiffer, "copies differ, and none.*table compare carts")]
-    [InlineData(Shorter, Shorter, ExitCodes.ReplicasDiffer, "copies differ, and none")]
-    [InlineData(Shorter, Other, ExitCodes.Ok, "copies differ, but they are changing")]
-    [InlineData(Unswept, Unswept, ExitCodes.Ok, "copies differ, but removed rows")]
+    [InlineData(Other, Other, ExitCodes.ReplicasDiffer, "replicas differ, and none.*table compare carts")]
+    [InlineData(Shorter, Shorter, ExitCodes.ReplicasDiffer, "replicas differ, and none")]
+    [InlineData(Shorter, Other, ExitCodes.Ok, "replicas differ, but they are changing")]
+    [InlineData(Unswept, Unswept, ExitCodes.Ok, "replicas differ, but removed rows")]
     public async Task Copies_that_differ_are_told_and_fail_if_that_lasts(
         string first, string second, int code, string said)
     {

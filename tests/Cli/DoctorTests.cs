@@ -12,7 +12,7 @@ public sealed class DoctorTests
     /// <summary>what is wrong, check, severity, a part of what is said</summary>
     public static TheoryData<string, string, string, string> Ills => new()
     {
-        { "away", "reachable", "Warning", "no answer" },
+        { "away", "reachable", "Warning", "no response" },
         { "away", "quorum", "Warning", "2 of 3 voters work, 2 are needed: one more failure stops all writes" },
         { "wiped", "quorum", "Warning", "2 of 3 voters work" },
         { "most away", "quorum", "Critical", "1 of 3 voters work" },
@@ -25,8 +25,8 @@ public sealed class DoctorTests
         { "clock far", "clock", "Critical", "40 s apart" },
         { "version", "version", "Warning", "n3: 0.9.0, protocol 3" },
         { "settings", "settings", "Warning", "--election-timeout differs: 600 ms at n1, n2; 900 ms at n3" },
-        { "disk low", "disk", "Critical", "too little, only what makes room is written" },
-        { "disk short", "disk", "Warning", "writes are refused below" },
+        { "disk low", "disk", "Critical", "too little, only writes that free space are accepted" },
+        { "disk short", "disk", "Warning", "writes are rejected below" },
         { "no reserve", "disk", "Note", "--disk-reserve 0" },
         { "aside", "disk", "Note", "damaged logs" },
         { "slow sync", "sync", "Warning", "99 of 100 up to 150 ms" },
@@ -34,8 +34,8 @@ public sealed class DoctorTests
         { "rebuilding", "rebuild", "Warning", "is being rebuilt from the others: it lost its log" },
         { "drained", "drained", "Note", "does not lead" },
         { "behind", "lag", "Warning", "20000 entries behind" },
-        { "silent", "contact", "Warning", "n1, which leads, has not heard of it for 60 s" },
-        { "far", "elections", "Warning", "n2 answers it in 100 ms" },
+        { "silent", "contact", "Warning", "n1, which leads, has had no contact with it for 60 s" },
+        { "far", "elections", "Warning", "n2 responds to it in 100 ms" },
         { "for ever", "history", "Note", "grows for ever" },
         { "too much history", "history", "Warning", "more than that" },
         { "expired", "certificate", "Critical", "not now" },
@@ -44,7 +44,7 @@ public sealed class DoctorTests
         { "no backups", "backup", "Warning", "the backups in /backups fail: no room" },
         { "copies", "copies", "Warning", "is incomplete" },
         { "copies on a low disk", "copies", "Warning", "counts for no read: its disk is low" },
-        { "no room for snapshot", "disk", "Critical", "its disk has no room for a snapshot of 3 GiB" },
+        { "no room for snapshot", "disk", "Critical", "its disk has no space for a snapshot of 3 GiB" },
         { "copies", "copies", "Critical", "7 partitions of carts have no majority" },
         { "copies", "copies", "Warning", "5 rows wait for n1" },
     };
@@ -91,8 +91,8 @@ public sealed class DoctorTests
         var (people, programs) = (new Prompt { Endpoints = node.Url }, new Prompt { Endpoints = node.Url });
 
         Assert.Equal(2, await people.RunAsync("doctor"));
-        Assert.Contains("only what makes room is written", people.Out, StringComparison.Ordinal);
-        Assert.Contains("→ Give the disk more room", people.Out, StringComparison.Ordinal);
+        Assert.Contains("only writes that free space are accepted", people.Out, StringComparison.Ordinal);
+        Assert.Contains("→ Give the disk more space", people.Out, StringComparison.Ordinal);
 
         Assert.Equal(2, await programs.RunAsync("doctor", "--json"));
         using var said = JsonDocument.Parse(programs.Out);
@@ -120,7 +120,7 @@ public sealed class DoctorTests
         var (doctor, status) = (new Prompt { Endpoints = three.Url + "," + one.Url }, new Prompt { Endpoints = three.Url + "," + one.Url });
 
         Assert.Equal(2, await doctor.RunAsync("doctor", "--all"));
-        Assert.Contains("answers, but it belongs to another cluster, other", doctor.Out, StringComparison.Ordinal);
+        Assert.Contains("responds, but it belongs to another cluster, other", doctor.Out, StringComparison.Ordinal);
         Assert.Contains("2 of 3 voters work, 2 are needed", doctor.Out, StringComparison.Ordinal);
         Assert.Contains("n1 leads in term 2", doctor.Out, StringComparison.Ordinal);
 

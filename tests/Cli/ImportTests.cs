@@ -23,7 +23,7 @@ public sealed class ImportTests : IAsyncLifetime
     /// <summary>what comes in, options, what is said, the rows afterwards</summary>
     public static TheoryData<string, string, string, string> Files => new()
     {
-        { Etcd, "", "2 rows written, 1 with a lease left out (--with-leased takes them)", "/a/1=one /b=" },
+        { Etcd, "", "2 rows written, 1 with a lease left out (--with-leased includes them)", "/a/1=one /b=" },
         { Etcd, "--with-leased", "3 rows written", "/a/1=one /a/2=FF00 /b=" },
         { Etcd, "--prefix /a/ --to config/ --with-leased", "2 rows written", "config/1=one config/2=FF00" },
         { """{"header":{"revision":4}}""", "", "0 rows written", "" },
@@ -36,7 +36,7 @@ public sealed class ImportTests : IAsyncLifetime
             {"key":"b","found":true,"value64":"/wA=","revision":2,"version":1}
             {"key":"c","found":true,"value":"x","revision":2,"version":1,"lease":17}
             """,
-            "", "2 rows written, 1 with a lease left out (--with-leased takes them)", "a=é b=FF00"
+            "", "2 rows written, 1 with a lease left out (--with-leased includes them)", "a=é b=FF00"
         },
         { "", "", "0 rows written", "" },
         { "// by hand\n[{\"key\":\"a\",\"value\":\"1\",},]", "", "1 rows written", "a=1" },
@@ -100,12 +100,12 @@ public sealed class ImportTests : IAsyncLifetime
     /// <summary>what comes in, options, exit code, a part of what is said</summary>
     public static TheoryData<string, string, int, string> Faults => new()
     {
-        { "{\"key\":\"a\",\"value\":\"1\"}\n{\"key\":", "", ExitCodes.Usage, "line 2, byte 8, is no JSON" },
+        { "{\"key\":\"a\",\"value\":\"1\"}\n{\"key\":", "", ExitCodes.Usage, "line 2, byte 8, is not JSON" },
         { "{\"key\":\"a\"}", "", ExitCodes.Usage, "it has no value: was it listed with --keys?" },
         { """{"key":"a","value":null}""", "", ExitCodes.Usage, "its value is null" },
         { """{"key":"a","value":"\ud800"}""", "", ExitCodes.Usage, "half a surrogate pair" },
         { """{"key":"a","value":"1","contentType":5}""", "", ExitCodes.Usage, "its contentType is no text" },
-        { """{“key”:"a"}""", "", ExitCodes.Usage, "line 1, byte 2, is no JSON: a typographic character" },
+        { """{“key”:"a"}""", "", ExitCodes.Usage, "line 1, byte 2, is not JSON: a typographic character" },
         { "5", "", ExitCodes.Usage, "line 1 has a number where a row is expected" },
         { """["a","b"]""", "", ExitCodes.Usage, "line 1 has a text where a row is expected" },
         { """{"revision":5,"changes":[]}""", "", ExitCodes.Usage, "it is a change, as 'raftctl watch --json' prints them" },
@@ -116,7 +116,7 @@ public sealed class ImportTests : IAsyncLifetime
         { """{"key":"a","value":{"n":1}}""", "", ExitCodes.Usage, "it has columns: --table says which table it goes to" },
         { """{"key":"a","value":"1"}""", "--table users", ExitCodes.Usage, "it has no columns" },
         { """{"key":"a","value":{"n":1}}""", "--table users", ExitCodes.NotFound, "users" },
-        { "", "--to x", ExitCodes.Usage, "--to goes with --prefix" },
+        { "", "--to x", ExitCodes.Usage, "--to requires --prefix" },
         { "", "--others keep", ExitCodes.Usage, "--others goes with --from-etcd" },
         { "", "--from-etcd http://127.0.0.1:1", ExitCodes.Usage, "Either a file is imported or --from-etcd" },
     };
@@ -161,7 +161,7 @@ public sealed class ImportTests : IAsyncLifetime
 
         Assert.Equal(ExitCodes.Usage, await whole.RunAsync("import", "@" + file));
         File.Delete(file);
-        Assert.Contains("line 2, byte 24, is no JSON", whole.Error, StringComparison.Ordinal);
+        Assert.Contains("line 2, byte 24, is not JSON", whole.Error, StringComparison.Ordinal);
         Assert.Equal("", Rows());
 
         Assert.Equal(ExitCodes.Usage, await piped.RunAsync("import", "-"));

@@ -96,7 +96,7 @@ public sealed class InputTests : IAsyncLifetime
 
         Assert.Equal(ExitCodes.Ok, await prompt.RunAsync(words.Split(' ')));
         Assert.Equal(words.Split(' ')[^1], Encoding.UTF8.GetString(Assert.Single(_node.Requests).Body));
-        Assert.Equal(warns, prompt.Error.Contains("is no option here, so it counts as the value", StringComparison.Ordinal));
+        Assert.Equal(warns, prompt.Error.Contains("is not an option here, so it counts as the value", StringComparison.Ordinal));
     }
 
     [Fact]

@@ -27,6 +27,6 @@ public sealed class PatternTests
         var prompt = new Prompt { Endpoints = node.Url };
 
         Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("list", "--prefix", "jobs/*", "--count"));
-        Assert.StartsWith("raftctl: --prefix is how keys begin, and no pattern: write 'jobs/'.", prompt.Error, StringComparison.Ordinal);
+        Assert.StartsWith("raftctl: --prefix is a key prefix, not a pattern: write 'jobs/'.", prompt.Error, StringComparison.Ordinal);
     }
 }

@@ -35,9 +35,9 @@ public sealed class QuorumCommandTests : IAsyncLifetime
     public async Task Copies_that_the_cluster_does_not_have_are_refused_with_the_reason()
     {
         Assert.NotEqual(ExitCodes.Ok, await _prompt.RunAsync("row", "list", "carts", "--r", "2"));
-        Assert.Contains("r asks for more copies than there are", _prompt.Error, StringComparison.Ordinal);
+        Assert.Contains("r requests more replicas than there are", _prompt.Error, StringComparison.Ordinal);
         Assert.NotEqual(ExitCodes.Ok, await _prompt.RunAsync("row", "delete", "carts", "42", "--w", "0"));
-        Assert.Contains("is no number of copies", _prompt.Error, StringComparison.Ordinal);
+        Assert.Contains("is not a number of replicas", _prompt.Error, StringComparison.Ordinal);
         Assert.Contains(
             "n is 1", (await _node.GetAsync("/v1/tables/carts/rows/42?n=2")).Text, StringComparison.Ordinal);
         Assert.Contains(

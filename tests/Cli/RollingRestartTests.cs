@@ -59,7 +59,7 @@ public sealed class RollingRestartTests : IAsyncLifetime
         Assert.Equal(ExitCodes.Usage, await prompt.RunAsync("rolling-restart", "--exec", Exec));
 
         Assert.Contains("would restart n1, then n3, then n2", prompt.Out, StringComparison.Ordinal);
-        Assert.Contains("Add --yes to begin.", prompt.Error, StringComparison.Ordinal);
+        Assert.Contains("Add --yes to start.", prompt.Error, StringComparison.Ordinal);
         Assert.Empty(Happened());
     }
 
@@ -89,7 +89,7 @@ public sealed class RollingRestartTests : IAsyncLifetime
         Assert.Equal(ExitCodes.Refused, await prompt.RunAsync("rolling-restart", "--exec", Exec, "--yes", "--skip", state == "learner" ? "n3" : "n1"));
 
         Assert.Contains($"n2 can't be restarted now: {(state == "leaderless" ? "nobody leads" : why)}", prompt.Error, StringComparison.Ordinal);
-        Assert.Contains("goes on from here", prompt.Error, StringComparison.Ordinal);
+        Assert.Contains("continues from here", prompt.Error, StringComparison.Ordinal);
         Assert.Empty(Happened());
     }
 
@@ -127,7 +127,7 @@ public sealed class RollingRestartTests : IAsyncLifetime
 
         using var said = JsonDocument.Parse(prompt.Error.Trim().Split('\n')[^1]);
         Assert.Equal("n3 is not back within 20s: n3 can't be reached", said.RootElement.GetProperty("message").GetString());
-        Assert.EndsWith("The same command with --skip n2 goes on from here.", said.RootElement.GetProperty("hint").GetString(), StringComparison.Ordinal);
+        Assert.EndsWith("The same command with --skip n2 continues from here.", said.RootElement.GetProperty("hint").GetString(), StringComparison.Ordinal);
         Assert.DoesNotContain("n1 drained", Happened());
         Assert.Equal(
             ["drained", "restarting", "back", "drained", "restarting"],

@@ -31,7 +31,7 @@ public sealed class SiteReportTests
 
     [Fact]
     public void Comparison_that_does_not_begin_names_backlog_and_causes() => Assert.StartsWith(
-        "it has not begun its part, and has yet to take 7 of this site's revisions. Its disk may be low",
+        "it has not begun its part, and has yet to apply 7 of this site's revisions. Its disk may be low",
         SiteCompareCommand.WhyNotBegun(backlog: 7),
         StringComparison.Ordinal);
 
@@ -61,10 +61,10 @@ public sealed class SiteReportTests
     [Fact]
     public void List_and_doctor_show_the_warnings_of_the_leader()
     {
-        var sites = new SiteList { Items = [new SiteInfo { Name = "us" }], Warnings = ["the site us was set back"] };
-        Assert.Equal("warning: the site us was set back", SiteCommand.Lines(sites).Last());
+        var sites = new SiteList { Items = [new SiteInfo { Name = "us" }], Warnings = ["the site us was rolled back"] };
+        Assert.Equal("warning: the site us was rolled back", SiteCommand.Lines(sites).Last());
         var finding = Assert.Single(SiteChecks.Of(sites), static one => one.Severity == Severity.Warning);
-        Assert.Equal("the site us was set back", finding.What);
+        Assert.Equal("the site us was rolled back", finding.What);
     }
 
     [Fact]

@@ -50,7 +50,7 @@ public sealed class SlipTests : IAsyncLifetime
     [Theory]
     [InlineData("lock g --guard kv/jobs/ -- true", "--guard-table kv --guard 'jobs/'")]
     [InlineData("lock g --guard orders/eu/ -- true", "--guard-table orders --guard 'eu/'")]
-    [InlineData("lock g --guard a/,b/ -- true", "It is no list")]
+    [InlineData("lock g --guard a/,b/ -- true", "It is not a list")]
     [InlineData("lock g --guard a/ --guard-table order -- true", "no table 'order'")]
     [InlineData("token create w --role write --on web/", "--on 'kv/web/'")]
     [InlineData("lock g --guard jobs/ -- true", null)]

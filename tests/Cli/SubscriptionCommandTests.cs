@@ -43,7 +43,7 @@ public sealed class SubscriptionCommandTests
         var again = await receiver.NextAsync();
         Assert.Equal((push.Id, true), (again.Id, again.IsSignedWith(secret)));
 
-        Assert.Equal("paid goes on with the next change", await SayAsync(node, "replay", "paid", "--from", "now"));
+        Assert.Equal("paid continues with the next change", await SayAsync(node, "replay", "paid", "--from", "now"));
         await SayAsync(node, "delete", "paid");
         foreach (var command in (string[])["show", "pause", "dead", "delete"])
         {
@@ -82,7 +82,7 @@ public sealed class SubscriptionCommandTests
     [Theory]
     [InlineData("replay jobs", "either --from or --dead")]
     [InlineData("replay jobs --from soon", "not 'soon'")]
-    [InlineData("create jobs --most many", "--most takes a whole number")]
+    [InlineData("create jobs --most many", "--most takes an integer")]
     [InlineData("create jobs --header token", "a name, a colon and a value")]
     public async Task Wrong_words_are_named_and_nothing_is_sent(string words, string said)
     {

@@ -45,7 +45,7 @@ public sealed class WatchTests : IAsyncLifetime
         var prompt = Prompt();
 
         Assert.Equal(ExitCodes.Unavailable, await prompt.RunAsync("watch", "--from", "3", "--timeout", "1s"));
-        Assert.StartsWith("--from 6 goes on here.\n", prompt.Error, StringComparison.Ordinal);
+        Assert.StartsWith("--from 6 continues here.\n", prompt.Error, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -61,7 +61,7 @@ public sealed class BackupTests
         {
             var cut = bytes[..length];
             Assert.Contains(
-                "it is not whole",
+                "it is incomplete",
                 Assert.Throws<InvalidDataException>(() => End([.. cut.Chunk(size)], SHA256.HashData(cut))).Message,
                 StringComparison.Ordinal);
         }

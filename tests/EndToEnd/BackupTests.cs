@@ -100,7 +100,7 @@ public sealed class BackupTests : ClusterTests
         var error = await saving.StandardError.ReadToEndAsync(TestContext.Current.CancellationToken);
         await saving.WaitForExitAsync(TestContext.Current.CancellationToken);
         Assert.Equal(4, saving.ExitCode);
-        Assert.Contains("No whole backup came from", error, StringComparison.Ordinal);
+        Assert.Contains("No complete backup came from", error, StringComparison.Ordinal);
         Assert.Empty(Directory.GetFiles(Folder));
         dying.Start();
         await dying.ReadyAsync();

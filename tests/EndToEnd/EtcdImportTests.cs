@@ -156,7 +156,7 @@ public sealed class EtcdImportTests
 
         var run = (await RaftctlRun.OfAsync(cluster.Nodes, "import", "--from-etcd", UrlOf(node), "--until-equal"))
             .Succeeds();
-        Assert.Contains("the version of each key begins anew", run.Error, StringComparison.Ordinal);
+        Assert.Contains("the version of each key is reset", run.Error, StringComparison.Ordinal);
         using var http = EtcdClient.Connect(cluster.Nodes[0].Settings.Http);
         Assert.Equal(Ranks(await RowsAsync(source)), Ranks(await RowsAsync(new EtcdClient(http))));
     }
@@ -171,7 +171,7 @@ public sealed class EtcdImportTests
 
         var nobody = await RunAsync(node, "import", "--from-etcd", $"http://127.0.0.1:{TestNode.Members(1)[0].Url.Port}", "--timeout", "1s");
         Assert.Equal(4, nobody.ExitCode);
-        Assert.Contains("etcd does not answer", nobody.Error, StringComparison.Ordinal);
+        Assert.Contains("etcd does not respond", nobody.Error, StringComparison.Ordinal);
     }
 
     /// <summary>Copies a source that is written to all the time, and compares both when its writer has stopped.</summary>

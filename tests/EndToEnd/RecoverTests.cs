@@ -138,7 +138,7 @@ public sealed class RecoverTests : ClusterTests
         await Eventually.HoldsAsync(
             "the doctor's finding", Bound,
             async () => (await RaftctlRun.OfAsync(Cluster.Nodes, ["doctor"])).Out
-                .Contains("began anew", StringComparison.Ordinal));
+                .Contains("restarted with empty folders", StringComparison.Ordinal));
         await TestCluster.KillAsync(Cluster.Nodes);
 
         // It never chooses the new cluster's folder over the survivor's.

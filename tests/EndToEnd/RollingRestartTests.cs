@@ -52,7 +52,7 @@ public sealed class RollingRestartTests(SharedCluster shared) : SharedClusterTes
         var (code, said) = await RestartAsync("--exec", "kill -TERM {pid}", "--yes", "--skip", others[0].Id);
         Assert.True(code == 6, said);
         Assert.Contains($"{others[1].Id} can't be restarted now: {others[0].Id} can't be reached", said, StringComparison.Ordinal);
-        Assert.Contains($"with --skip {others[0].Id} goes on from here", said, StringComparison.Ordinal);
+        Assert.Contains($"with --skip {others[0].Id} continues from here", said, StringComparison.Ordinal);
         Assert.True(others[1].IsUp && leader.IsUp, "nobody was stopped");
 
         others[0].Start();

@@ -42,18 +42,18 @@ public sealed class SetBackCopyTests : ClusterTests
         node.Start();
 
         Assert.Equal(7, await node.EndAsync());
-        await node.SaysAsync("was set back");
+        await node.SaysAsync("was rolled back");
         node.Start();
         await Cluster.ReadyAsync();
         await ShowsAsync("kept0", 200);
         await ShowsAsync("gone", 404);
 
         Task ShowsAsync(string key, int status) => Eventually.HoldsAsync(
-            $"all copies answer {status} for {key}", TestCluster.StartBound,
+            $"all replicas respond {status} for {key}", TestCluster.StartBound,
             async () => (await other.SendAsync(HttpMethod.Get, $"{Rows}/{key}?r=all", null)).Status == status);
 
         Task WriteAsync(HttpMethod method, string key, string? value) => Eventually.HoldsAsync(
-            "all copies have the write", TestCluster.StartBound,
+            "all replicas have the write", TestCluster.StartBound,
             async () => (await other.SendAsync(method, $"{Rows}/{key}?w=all", value)).Status is 200 or 201 or 404
                 && (await other.SendAsync(HttpMethod.Get, $"{Rows}/{key}?r=all", null)).Status
                     == (value is null ? 404 : 200));

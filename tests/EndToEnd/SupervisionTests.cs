@@ -90,7 +90,7 @@ public sealed class SupervisionTests(SharedCluster shared) : SharedClusterTests(
         one.Start(new Dictionary<string, string> { ["NOTIFY_SOCKET"] = Path.Combine(Cluster.Folder, "nobody") });
 
         await one.ReadyAsync();
-        await one.SaysAsync("the service manager could not be told");
+        await one.SaysAsync("the service manager could not be notified");
     }
 
     [Fact]

@@ -32,7 +32,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.instance }} does not answer'
+          summary: '{{ $labels.instance }} does not respond'
           runbook: docs/runbooks/RaftClusterNodeDown.md
       - alert: RaftClusterQuorumAtRisk
         expr: 'raftcluster_voters > 2 and raftcluster_voters_in_contact - floor(raftcluster_voters / 2) - 1 < 1'
@@ -72,7 +72,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'the disk of {{ $labels.instance }} is below its reserve: only what makes room is written'
+          summary: 'the disk of {{ $labels.instance }} is below its reserve: only writes that free space are accepted'
           runbook: docs/runbooks/RaftClusterDiskLow.md
       - alert: RaftClusterDiskFilling
         expr: 'raftcluster_disk_free_bytes < 0.5 * raftcluster_disk_size_bytes and predict_linear(raftcluster_disk_free_bytes[1h], 4 * 3600) < raftcluster_disk_reserve_bytes + raftcluster_disk_working_bytes'
@@ -160,7 +160,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'the newest backup of {{ $labels.instance }} is older than twice what was asked for'
+          summary: 'the newest backup of {{ $labels.instance }} is older than twice the backup interval'
           runbook: docs/runbooks/RaftClusterBackupTooOld.md
       - alert: RaftClusterCertificateExpires
         expr: 'raftcluster_certificate_expiry_timestamp_seconds - time() < 14 * 86400'
@@ -184,7 +184,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }} has an incomplete copy of a table without a leader'
+          summary: '{{ $labels.instance }} has an incomplete replica of a table without a leader'
           runbook: docs/runbooks/RaftClusterCopyIncomplete.md
       - alert: RaftClusterRowsSetAside
         expr: 'raftcluster_leaderless_lost_files > 0'
@@ -200,7 +200,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.peer }} does not take rows of tables without a leader from {{ $labels.instance }}'
+          summary: '{{ $labels.peer }} does not accept rows of tables without a leader from {{ $labels.instance }}'
           runbook: docs/runbooks/RaftClusterCopyBehind.md
       - alert: RaftClusterOverloaded
         expr: 'sum by (job) (rate(raftcluster_proposals_total{outcome="overloaded"}[5m])) > 0'
@@ -208,7 +208,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.job }} refuses writes since too many wait'
+          summary: '{{ $labels.job }} rejects writes because too many are pending'
           runbook: docs/runbooks/RaftClusterOverloaded.md
       - alert: RaftClusterIdempotencyKeysFull
         expr: 'raftcluster_idempotency_keys >= raftcluster_idempotency_keys_limit'
@@ -264,7 +264,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'rows of {{ $labels.job }} have had several versions for an hour, and nobody chose'
+          summary: 'rows of {{ $labels.job }} have had several versions for an hour, and are still unresolved'
           runbook: docs/runbooks/RaftClusterConflictsOpen.md
       - alert: RaftClusterSubscriptionLagging
         expr: 'max by (job, subscription) (raftcluster_subscription_lag_seconds) > 600'

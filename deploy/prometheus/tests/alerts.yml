@@ -111,7 +111,7 @@ tests:
               job: 'raftcluster'
               instance: 'n1:8001'
             exp_annotations:
-              summary: 'n1:8001 does not answer'
+              summary: 'n1:8001 does not respond'
               runbook: docs/runbooks/RaftClusterNodeDown.md
   - name: RaftClusterNodeDown stays quiet
     interval: 1m
@@ -259,7 +259,7 @@ tests:
               job: 'raftcluster'
               instance: 'n1:8001'
             exp_annotations:
-              summary: 'the disk of n1:8001 is below its reserve: only what makes room is written'
+              summary: 'the disk of n1:8001 is below its reserve: only writes that free space are accepted'
               runbook: docs/runbooks/RaftClusterDiskLow.md
   - name: RaftClusterDiskLow stays quiet
     interval: 1m
@@ -599,7 +599,7 @@ tests:
               job: 'raftcluster'
               instance: 'n1:8001'
             exp_annotations:
-              summary: 'the newest backup of n1:8001 is older than twice what was asked for'
+              summary: 'the newest backup of n1:8001 is older than twice the backup interval'
               runbook: docs/runbooks/RaftClusterBackupTooOld.md
   - name: RaftClusterBackupTooOld stays quiet
     interval: 1m
@@ -681,7 +681,7 @@ tests:
               job: 'raftcluster'
               instance: 'n1:8001'
             exp_annotations:
-              summary: 'n1:8001 has an incomplete copy of a table without a leader'
+              summary: 'n1:8001 has an incomplete replica of a table without a leader'
               runbook: docs/runbooks/RaftClusterCopyIncomplete.md
   - name: RaftClusterCopyIncomplete stays quiet
     interval: 1m
@@ -732,7 +732,7 @@ tests:
               instance: 'n1:8001'
               peer: 'n2'
             exp_annotations:
-              summary: 'n2 does not take rows of tables without a leader from n1:8001'
+              summary: 'n2 does not accept rows of tables without a leader from n1:8001'
               runbook: docs/runbooks/RaftClusterCopyBehind.md
   - name: RaftClusterCopyBehind stays quiet
     interval: 1m
@@ -756,7 +756,7 @@ tests:
               severity: warning
               job: 'raftcluster'
             exp_annotations:
-              summary: 'raftcluster refuses writes since too many wait'
+              summary: 'raftcluster rejects writes because too many are pending'
               runbook: docs/runbooks/RaftClusterOverloaded.md
   - name: RaftClusterOverloaded stays quiet
     interval: 1m
@@ -944,7 +944,7 @@ tests:
               severity: warning
               job: 'raftcluster'
             exp_annotations:
-              summary: 'rows of raftcluster have had several versions for an hour, and nobody chose'
+              summary: 'rows of raftcluster have had several versions for an hour, and are still unresolved'
               runbook: docs/runbooks/RaftClusterConflictsOpen.md
   - name: RaftClusterConflictsOpen stays quiet
     interval: 1m

@@ -32,7 +32,7 @@ internal static class BundleCommand
             if (result.Tokens is [{ Value: var text }]
                 && (!int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var count) || count is < 1 or > 2000))
             {
-                result.AddError("--lines is a whole number from 1 to 2000.");
+                result.AddError("--lines is an integer from 1 to 2000.");
             }
         });
         var command = new Command("bundle", "Collects status, options, versions, log lines and the doctor's findings of all nodes in one file, without secrets or data.")

@@ -100,7 +100,7 @@ internal static class AddCommand
         if (!decimal.TryParse(
             text, NumberStyles.AllowLeadingSign | NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var number))
         {
-            result.AddError($"'{text}' is no number; write 1 or -0.5.");
+            result.AddError($"'{text}' is not a number; write 1 or -0.5.");
         }
 
         return number;

@@ -25,7 +25,7 @@ internal static class CompactCommand
         {
             Description = "Also drops history that subscriptions have yet to deliver. They are lost until a replay.",
         };
-        var command = new Command("compact", "Drops history on every node, never current rows. The disk has the room again within seconds to minutes.")
+        var command = new Command("compact", "Drops history on every node, never current rows. The disk space is freed within seconds to minutes.")
         {
             keep,
             older,
@@ -40,7 +40,7 @@ internal static class CompactCommand
 
             if (result.GetResult(keep) is not null && result.GetResult(older) is not null)
             {
-                result.AddError("--keep and --older say the same thing twice: state one.");
+                result.AddError("--keep and --older exclude each other: specify one.");
             }
         });
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>

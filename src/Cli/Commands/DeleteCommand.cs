@@ -11,7 +11,7 @@ internal static class DeleteCommand
         var key = new Argument<string?>("key") { Description = "The row's key.", Arity = ArgumentArity.ZeroOrOne };
         var prefix = new Option<string?>("--prefix")
         {
-            Description = "Removes every row whose key begins so, in one transaction.",
+            Description = "Removes every row with this key prefix, in one transaction.",
             HelpName = "prefix",
         };
         var all = new Option<bool>("--all") { Description = "Removes every row: needed when the prefix is empty or left out." };

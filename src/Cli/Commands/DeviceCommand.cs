@@ -55,7 +55,7 @@ internal static class DeviceCommand
         };
         var token = OfToken("All devices whose last upload came with this token.");
         var command = new Command(
-            "forget", "Forgets devices. One that is still in use takes a new id, and keeps its writes as refused.")
+            "forget", "Forgets devices. One that is still in use gets a new id, and keeps its writes as rejected.")
         {
             keys, token,
         };

@@ -17,7 +17,7 @@ internal static class LeaderCommand
         var transfer = new Command("transfer", "Hands the leadership over. Writes wait for some milliseconds, and none is lost.") { to };
         transfer.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
             await ShowAsync(context, await client.TransferLeadershipAsync(context.Parsed.GetValue(to), context.Cancellation))));
-        var show = new Command("show", "Shows the leader, as the first node that answers knows it.");
+        var show = new Command("show", "Shows the leader, as the first node that responds knows it.");
         show.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
             var status = await client.GetStatusAsync(context.Cancellation);

@@ -100,7 +100,7 @@ internal static class Listing
         table.End();
         if (more)
         {
-            await context.Terminal.Error.WriteLineAsync($"The first {Screenful} rows; --limit shows more, --count tells how many there are.");
+            await context.Terminal.Error.WriteLineAsync($"The first {Screenful} rows; --limit shows more, --count counts them.");
         }
 
         return ExitCodes.Ok;

@@ -12,7 +12,7 @@ internal static class LogCommand
     internal static Command Create(Terminal terminal, GlobalOptions globals) => new(
         "log",
         "Reads a node's log from its disk, whether the node runs or not, and changes nothing.\n\n"
-        + "Exit codes of its own: 0 sound, 3 there is no log that can be read, 5 the disk fails, 7 damaged.")
+        + "Additional exit codes: 0 sound, 3 there is no log that can be read, 5 the disk fails, 7 damaged.")
     {
         Dump(terminal, globals),
         Verify(terminal, globals),

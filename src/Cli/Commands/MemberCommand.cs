@@ -15,7 +15,7 @@ internal static class MemberCommand
         Listing(terminal, globals),
         Adding(terminal, globals),
         Role(terminal, globals, "promote", "voter", "Gives a learner that has caught up a vote."),
-        Role(terminal, globals, "demote", "learner", "Takes a voter's vote away. The member keeps its copy."),
+        Role(terminal, globals, "demote", "learner", "Turns a voter into a learner. The member keeps its replica."),
         Moving(terminal, globals),
         Setting(terminal, globals),
         Removing(terminal, globals),
@@ -105,7 +105,7 @@ internal static class MemberCommand
         var id = Id("id", "The member's name.");
         var dead = new Option<bool>("--dead")
         {
-            Description = "Gives the member up if it does not answer, with the rows that only it has.",
+            Description = "Removes the member even if it does not respond. Rows that only it has are lost.",
         };
         var command = new Command("remove", "Removes a member; its node stops itself.") { id, dead };
         command.SetAction(Change(terminal, globals, (context, client) =>
@@ -119,7 +119,7 @@ internal static class MemberCommand
     private static Command Replacing(Terminal terminal, GlobalOptions globals)
     {
         var old = Id("old", "The member to remove.");
-        var (id, url, peer) = (Id("new", "The name of the node that takes its place."), Url(), Peer());
+        var (id, url, peer) = (Id("new", "The name of the node that replaces it."), Url(), Peer());
         var within = new Option<TimeSpan>("--within")
         {
             Description = "How long the new node may take to catch up, as 10m.",
@@ -159,7 +159,7 @@ internal static class MemberCommand
                 ? $"{gone} can't replace itself: give the new node another name. Where only its disk was lost, 'raftctl member remove {gone}' "
                     + $"and 'raftctl member add {gone}' make room for it; then start it with an empty folder and --join."
             : members.Any(member => member.Id == replacement && member.Role == "voter") && (voters - 2) / 2 < (voters - 1) / 2
-                ? $"{replacement} is a member with a vote already, and replaces nobody: name a new node. 'raftctl member remove {gone}' only removes {gone}."
+                ? $"{replacement} is a member with a vote already, and can't be a replacement: name a new node. 'raftctl member remove {gone}' only removes {gone}."
             : null;
     }
 

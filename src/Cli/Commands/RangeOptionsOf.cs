@@ -6,10 +6,10 @@ namespace RaftCluster.Cli;
 /// <summary>The options of every command that lists rows.</summary>
 internal sealed class RangeOptionsOf
 {
-    private readonly Option<string?> _prefix = new("--prefix") { Description = "Only keys that begin so.", HelpName = "prefix" };
+    private readonly Option<string?> _prefix = new("--prefix") { Description = "Only keys with this prefix.", HelpName = "prefix" };
     private readonly Option<string?> _start = new("--start") { Description = "From this key on.", HelpName = "key" };
     private readonly Option<string?> _end = new("--end") { Description = "Up to this key, without it.", HelpName = "key" };
-    private readonly Option<long?> _limit = new("--limit") { Description = "The most rows to list.", HelpName = "rows" };
+    private readonly Option<long?> _limit = new("--limit") { Description = "The maximum number of rows to list.", HelpName = "rows" };
     private readonly Option<bool> _keys = new("--keys") { Description = "Only the keys." };
     private readonly Option<bool> _count = new("--count") { Description = "Only how many there are." };
     private readonly Option<bool> _descending = new("--desc") { Description = "From the last key to the first." };

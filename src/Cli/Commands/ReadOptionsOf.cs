@@ -14,14 +14,14 @@ internal sealed class ReadOptionsOf
 
     private readonly Option<Consistency> _consistency = new("--consistency")
     {
-        Description = "How fresh the answer must be: linearizable, session, bounded (with --max-staleness) or local.",
+        Description = "How fresh the response must be: linearizable, session, bounded (with --max-staleness) or local.",
         DefaultValueFactory = _ => Consistency.Linearizable,
         HelpName = "level",
     };
 
     private readonly Option<TimeSpan?> _staleness = new("--max-staleness")
     {
-        Description = "With --consistency bounded: how far behind the leader the answer may be, as 500ms.",
+        Description = "With --consistency bounded: how far behind the leader the response may be, as 500ms.",
         HelpName = "time",
         CustomParser = result => Durations.Parse(result),
     };

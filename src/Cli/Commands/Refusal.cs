@@ -9,6 +9,6 @@ internal static class Refusal
         ExitCodes.PreconditionFailed,
         "precondition-failed",
         current is { } revision
-            ? $"'{key}' was last changed at revision {revision}, and {wanted} was asked for: nothing changed"
-            : $"there is no row '{key}', and {wanted} was asked for: nothing changed");
+            ? $"'{key}' was last changed at revision {revision}, and {wanted} was required: nothing changed"
+            : $"there is no row '{key}', and {wanted} was required: nothing changed");
 }

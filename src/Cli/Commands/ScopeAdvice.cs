@@ -25,7 +25,7 @@ internal static class ScopeAdvice
             }
             else if (prefix.Contains(',', StringComparison.Ordinal) || prefix.Contains("/ ", StringComparison.Ordinal))
             {
-                await SayAsync(context, $"{literal}. It is no list: repeat --guard for each prefix.");
+                await SayAsync(context, $"{literal}. It is not a list: repeat --guard for each prefix.");
             }
             else if (first == table || await IsTableAsync(context, client, first) is true)
             {

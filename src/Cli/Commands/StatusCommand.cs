@@ -21,7 +21,7 @@ internal static class StatusCommand
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
         var disk = new Option<bool>("--disk") { Description = "Also shows what each node's disk holds, by kind." };
-        var command = new Command("status", "Shows every member: role, term, positions, state hash, lag, room on its disk.") { disk };
+        var command = new Command("status", "Shows every member: role, term, positions, state hash, lag, space on its disk.") { disk };
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
             var timeLimit = context.Timeout < _timeLimit ? context.Timeout : _timeLimit;
@@ -96,7 +96,7 @@ internal static class StatusCommand
         foreach (var status in report.Views.Select(view => view.Status).Where(status => status?.IncompleteCopies > 0))
         {
             await context.Terminal.Error.WriteLineAsync(
-                $"raftctl: the others have yet to fill {status!.Node}'s copy of {status.IncompleteCopies} of the "
+                $"raftctl: the others have yet to fill {status!.Node}'s replica of {status.IncompleteCopies} of the "
                 + $"tables "
                 + "without a leader; replace no other disk before that");
         }

@@ -111,7 +111,7 @@ internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Lead
             }
 
             return known.Length < Views.Length
-                ? $"state version {used} of {newest}: it can rise only when all members answer"
+                ? $"state version {used} of {newest}: it can rise only when all members respond"
                 : $"state version {used} of {newest}: a rollback is possible until 'raftctl upgrade finish'";
         }
     }

@@ -13,7 +13,7 @@ internal static class TxnCommand
         var command = new Command(
             "txn",
             "Does several operations in one revision, or none: those of 'then' if all conditions hold, otherwise those of 'else'.\n"
-            + "Prints the answer, a JSON object. Exit code 3 when the conditions did not hold.\n\n"
+            + "Prints the response, a JSON object. Exit code 3 when the conditions did not hold.\n\n"
             + "  {\"if\":   [{\"table\":\"accounts\",\"key\":\"ada\",\"column\":\"balance\",\"op\":\"ge\",\"value\":5}],\n"
             + "   \"then\": [{\"op\":\"add\",\"table\":\"accounts\",\"key\":\"ada\",\"column\":\"balance\",\"by\":-5},\n"
             + "            {\"op\":\"add\",\"table\":\"accounts\",\"key\":\"ben\",\"column\":\"balance\",\"by\":5}],\n"

@@ -16,7 +16,7 @@ internal static class WatchCommand
             HelpName = "revision",
         };
         var table = new Option<string?>("--table") { Description = "Only rows of this table.", HelpName = "name" };
-        var prefix = new Option<string?>("--prefix") { Description = "Only keys that begin so.", HelpName = "prefix" };
+        var prefix = new Option<string?>("--prefix") { Description = "Only keys with this prefix.", HelpName = "prefix" };
         var op = new Option<string?>("--op")
         {
             Description = "Only these changes: insert, update, delete, comma separated.",
@@ -26,8 +26,8 @@ internal static class WatchCommand
         var command = new Command(
             "watch",
             "Follows changes until interrupted. Prints revision, operation, table, key and value, tab separated; with --json the\n"
-            + "whole transaction a line. When its node is lost, it goes on at another one. After --timeout without a node,\n"
-            + "it ends, and standard error says where to go on.")
+            + "whole transaction a line. When its node is lost, it continues at another one. After --timeout without a node,\n"
+            + "it ends, and standard error says where to continue.")
         {
             from, table, prefix, op, limit,
         };
@@ -116,7 +116,7 @@ internal static class WatchCommand
     {
         if (feed.Next is { } next)
         {
-            await context.Terminal.Error.WriteLineAsync(string.Create(CultureInfo.InvariantCulture, $"--from {next} goes on here."));
+            await context.Terminal.Error.WriteLineAsync(string.Create(CultureInfo.InvariantCulture, $"--from {next} continues here."));
         }
     }
 

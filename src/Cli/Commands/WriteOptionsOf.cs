@@ -96,14 +96,14 @@ internal sealed class WriteOptionsOf
         null or "" => [],
         var text => Fence.TryParse(text, out var fence)
             ? [fence]
-            : throw new ArgumentException($"RAFT_FENCE: '{text}' is no fence; it is written name;N."),
+            : throw new ArgumentException($"RAFT_FENCE: '{text}' is not a fence; it is written name;N."),
     };
 
     private static Fence FenceOf(ArgumentResult result, string text)
     {
         if (!Fence.TryParse(text, out var fence))
         {
-            result.AddError($"'{text}' is no fence; write 'name;N', with N from 1.");
+            result.AddError($"'{text}' is not a fence; write 'name;N', with N from 1.");
         }
 
         return fence;

@@ -18,24 +18,24 @@ internal static class ClusterChecks
         foreach (var patient in patients.Where(patient => patient.View.IsStranger))
         {
             yield return new Finding(
-                Severity.Critical, "cluster", patient.Name, $"{patient.View.Url.GetLeftPart(UriPartial.Authority)} answers, but {patient.View.Failure}",
-                "It was started with an empty folder and told of no other node, or its address leads elsewhere. Stop it, see that its disk is there, "
+                Severity.Critical, "cluster", patient.Name, $"{patient.View.Url.GetLeftPart(UriPartial.Authority)} responds, but {patient.View.Failure}",
+                "It was started with an empty folder and no other node's address, or its address leads elsewhere. Stop it, check that its disk is there, "
                 + "and start it on its data; or with an empty folder and --join.");
         }
 
         foreach (var patient in patients.Where(patient => patient.View.Denied is not null))
         {
             yield return new Finding(
-                Severity.Warning, "token", patient.Name, $"{patient.View.Url.GetLeftPart(UriPartial.Authority)} refuses to say how it is: {patient.View.Failure}",
-                "--token-file, RAFT_TOKEN_FILE and RAFT_TOKEN name a token; it may not have heard yet of one that is new.");
+                Severity.Warning, "token", patient.Name, $"{patient.View.Url.GetLeftPart(UriPartial.Authority)} rejects the status request: {patient.View.Failure}",
+                "--token-file, RAFT_TOKEN_FILE and RAFT_TOKEN name a token; the node may not know a new token yet.");
         }
 
         foreach (var patient in patients.Where(patient => patient.View is { Status: null, IsStranger: false, Denied: null }))
         {
             yield return new Finding(
-                Severity.Warning, "reachable", patient.Name, $"no answer from {patient.View.Url.GetLeftPart(UriPartial.Authority)}: {patient.View.Failure}",
+                Severity.Warning, "reachable", patient.Name, $"no response from {patient.View.Url.GetLeftPart(UriPartial.Authority)}: {patient.View.Failure}",
                 patient.View.Mismatch
-                    ?? "See whether its process runs and what its log says; start it again on its data, and it "
+                    ?? "Check whether its process runs and what its log says; start it again on its data, and it "
                         + "catches up.");
         }
 
@@ -44,7 +44,7 @@ internal static class ClusterChecks
         if (voters.Count == 0)
         {
             yield return new Finding(
-                Severity.Critical, check, null, "no node could be asked",
+                Severity.Critical, check, null, "no node could be queried",
                 patients.Select(patient => patient.View.Mismatch).FirstOrDefault(advice => advice is not null)
                     ?? "Name the nodes with --endpoints or RAFT_ENDPOINTS, or start them.");
             yield break;
@@ -65,10 +65,10 @@ internal static class ClusterChecks
                 "Start them on their old disks. If those are lost, stop the empty nodes first, and then run "
                 + "'raftctl recover' on the folders that are left."),
             ( < 0, _) => new Finding(
-                Severity.Critical, check, null, $"{said}: nothing can be written, and no fresh read answered",
+                Severity.Critical, check, null, $"{said}: nothing can be written, and no fresh read served",
                 "Start the nodes that are away; none of the data is lost by waiting."),
             (0, 1) => new Finding(
-                Severity.Note, check, null, $"{said}: this node is the whole cluster, and can't be done without"),
+                Severity.Note, check, null, $"{said}: this is a single-node cluster, with no redundancy"),
             (0, _) => new Finding(
                 Severity.Warning, check, null, $"{said}: one more failure stops all writes",
                 "Bring back the nodes that are away, or are being rebuilt, before any maintenance."),
@@ -119,7 +119,7 @@ internal static class ClusterChecks
             ? null
             : new Finding(
                 Severity.Critical, "replicas", null,
-                $"an older history is on {names}: a majority began anew with empty folders",
+                $"an older history is on {names}: a majority restarted with empty folders",
                 $"To keep the older data, stop all nodes and give 'raftctl recover' all folders of {names}, and of "
                 + "survivors that are down: it chooses the fullest. To keep the newer data, empty those folders.");
 
@@ -153,7 +153,7 @@ internal static class ClusterChecks
                 Severity.Good, check, null,
                 most.Count() > 1
                     ? $"{most.Count()} nodes at revision {most.Key} have the same state hash"
-                    : "no two nodes stood at the same revision when asked; each compares itself with the leader at every request");
+                    : "no two nodes were at the same revision when queried; each compares itself with the leader at every request");
         }
     }
 

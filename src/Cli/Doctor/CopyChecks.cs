@@ -52,11 +52,11 @@ internal static class CopyChecks
     {
         var said = string.Create(
             CultureInfo.InvariantCulture,
-            $"its copy of {tables} of the tables without a leader is incomplete, and counts for no read");
+            $"its replica of {tables} of the tables without a leader is incomplete, and counts for no read");
         return patient.View.Status?.Disk is { Low: true }
             ? new Finding(
-                Severity.Warning, Check, patient.Name, $"{said}: its disk is low, so it takes no rows",
-                "Give the disk more room: the others then fill the copy.")
+                Severity.Warning, Check, patient.Name, $"{said}: its disk is low, so it accepts no rows",
+                "Give the disk more space: the others then fill the replica.")
             : new Finding(
                 Severity.Warning, Check, patient.Name, said,
                 "Start all voters: they fill it. If a majority of the disks is lost, run "
@@ -72,7 +72,7 @@ internal static class CopyChecks
                 Severity.Critical, Check, leader.Name,
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"{table.Unavailable} partitions of {table.Table} have no majority of their holders"),
+                    $"{table.Unavailable} partitions of {table.Table} have no majority of their owners"),
                 "Start the members that are away: until then, requests for those rows that need a majority fail.");
         }
 

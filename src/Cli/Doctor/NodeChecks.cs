@@ -35,20 +35,20 @@ internal static class NodeChecks
         yield return disk switch
         {
             { Low: true } => new Finding(
-                Severity.Critical, check, patient.Name, $"{said}: too little, only what makes room is written",
-                "Give the disk more room, or delete rows in parts and run 'raftctl compact' after each; writes go on by themselves then."),
+                Severity.Critical, check, patient.Name, $"{said}: too little, only writes that free space are accepted",
+                "Give the disk more space, or delete rows in batches and run 'raftctl compact' after each; writes then resume automatically."),
             { Reserve: 0 } => new Finding(
                 Severity.Note, check, patient.Name, $"{said}: with --disk-reserve 0 the node ends when the disk is full"),
             _ when disk.Free < 2 * needed => new Finding(
-                Severity.Warning, check, patient.Name, $"{said}: writes are refused below {Bytes.Show(needed)}",
-                "Give the disk more room, keep less history (--keep-history), or run 'raftctl compact'."),
+                Severity.Warning, check, patient.Name, $"{said}: writes are rejected below {Bytes.Show(needed)}",
+                "Give the disk more space, keep less history (--keep-history), or run 'raftctl compact'."),
             _ => new Finding(Severity.Good, check, patient.Name, said),
         };
         if (disk.Aside > 0)
         {
             yield return new Finding(
                 Severity.Note, check, patient.Name, $"{Bytes.Show(disk.Aside)} are in damaged logs that were set aside",
-                $"Once nobody wants to look at them, remove the folders damaged.N in {disk.Folder}.");
+                $"Once you no longer need to inspect them, remove the folders damaged.N in {disk.Folder}.");
         }
     }
 
@@ -60,8 +60,8 @@ internal static class NodeChecks
         {
             yield return new Finding(
                 Severity.Critical, "disk", patient.Name,
-                $"it can't catch up: its disk has no room for a snapshot of {Bytes.Show(snapshot.TotalBytes)}",
-                "Give the disk more room. Or, while the other nodes are well, start the node with an empty folder.");
+                $"it can't catch up: its disk has no space for a snapshot of {Bytes.Show(snapshot.TotalBytes)}",
+                "Give the disk more space. Or, while the other nodes are healthy, start the node with an empty folder.");
         }
     }
 
@@ -107,7 +107,7 @@ internal static class NodeChecks
         if (status.Drained)
         {
             yield return new Finding(
-                Severity.Note, "drained", patient.Name, "does not lead, for maintenance", $"'raftctl node undrain {patient.Name}' when that is over.");
+                Severity.Note, "drained", patient.Name, "does not lead, for maintenance", $"'raftctl node undrain {patient.Name}' when that has ended.");
         }
 
         yield return behind > MuchBehind
@@ -120,7 +120,7 @@ internal static class NodeChecks
             if (member.Id != status.Node && member.LastContactMs > 5 * (patient.Report?.ElectionTimeoutMs ?? 1000))
             {
                 yield return new Finding(
-                    Severity.Warning, "contact", member.Id, $"{status.Node}, which leads, has not heard of it for {Ms(member.LastContactMs.Value)}",
+                    Severity.Warning, "contact", member.Id, $"{status.Node}, which leads, has had no contact with it for {Ms(member.LastContactMs.Value)}",
                     "See whether it runs, and reaches the leader at its peer address.");
             }
         }
@@ -136,12 +136,12 @@ internal static class NodeChecks
             }
 
             var report = patient.Report!;
-            var said = $"{peer.Id} answers it in {Ms(trip.P50Ms)}, 99 of 100 times in {Ms(trip.P99Ms)}; "
-                + $"a leader is given up after {Ms(report.ElectionTimeoutMs)} (--election-timeout)";
+            var said = $"{peer.Id} responds to it in {Ms(trip.P50Ms)}, 99 of 100 times in {Ms(trip.P99Ms)}; "
+                + $"a leader is considered failed after {Ms(report.ElectionTimeoutMs)} (--election-timeout)";
             yield return trip.P99Ms > report.ElectionTimeoutMs / 3
                 ? new Finding(
                     Severity.Warning, "elections", patient.Name, said,
-                    $"Leaders will be given up that are alive: make --election-timeout at least {Ms(10 * trip.P99Ms)}, or the way there faster.")
+                    $"Live leaders will be considered failed: make --election-timeout at least {Ms(10 * trip.P99Ms)}, or the network faster.")
                 : new Finding(Severity.Good, "elections", patient.Name, said);
         }
     }
@@ -161,7 +161,7 @@ internal static class NodeChecks
         if (report is { KeepHistoryMs: null, KeepRevisions: null })
         {
             yield return new Finding(
-                Severity.Note, check, patient.Name, $"{said}: it grows for ever", "State --keep-history or --keep-revisions, or run 'raftctl compact' now and then.");
+                Severity.Note, check, patient.Name, $"{said}: it grows for ever", "Set --keep-history or --keep-revisions, or run 'raftctl compact' now and then.");
             yield break;
         }
 
@@ -190,7 +190,7 @@ internal static class NodeChecks
         if (report.Options.TryGetValue("tls-optional", out var optional) && bool.TryParse(optional, out var on) && on)
         {
             yield return new Finding(
-                Severity.Warning, check, patient.Name, "--tls-optional: connections without TLS are taken, too",
+                Severity.Warning, check, patient.Name, "--tls-optional: connections without TLS are accepted, too",
                 "When its log names no more clients without TLS, start it with https in --http, and without the option.");
         }
 

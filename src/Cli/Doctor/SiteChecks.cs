@@ -51,7 +51,7 @@ internal static class SiteChecks
         {
             yield return site.Reason == "starting"
                 ? new Finding(Severity.Note, Check, null, $"the link to {site.Name} starts")
-                : Warning($"the link to {site.Name} waits: {why}", "Both sites go on by themselves. See docs/runbooks/RaftClusterSiteLinkWaits.md");
+                : Warning($"the link to {site.Name} waits: {why}", "Both sites continue independently. See docs/runbooks/RaftClusterSiteLinkWaits.md");
         }
         else if (site.LagMs > MostLagMs)
         {
@@ -75,7 +75,7 @@ internal static class SiteChecks
         if (site.BacklogMs > sites.BacklogLimitMs / 2)
         {
             yield return Warning(
-                $"{site.Name} has not confirmed the last {Time(site.BacklogMs)}, and history is kept for it for {Time(sites.BacklogLimitMs)}",
+                $"{site.Name} has not confirmed the last {Time(site.BacklogMs)}, and history is retained for it for {Time(sites.BacklogLimitMs)}",
                 $"Run 'raftctl site list' at {site.Name}. Past the limit it has to compare all shared tables.");
         }
 

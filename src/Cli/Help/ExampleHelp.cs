@@ -103,9 +103,9 @@ internal sealed partial class ExampleHelp(HelpAction before, TextWriter output) 
         [
             "0  done                                4  no node reached, or no leader",
             "1  no such row, table, lease or lock   5  outcome unknown",
-            "2  wrong command line                  6  refused",
+            "2  wrong command line                  6  rejected",
             "3  precondition failed                 7  trouble on this machine",
             "                                       9  applied, but not on every disk yet",
-            "'raftctl exit-codes' tells all of them.",
+            "'raftctl exit-codes' lists all of them.",
         ];
 }

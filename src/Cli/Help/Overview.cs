@@ -81,7 +81,7 @@ internal static class Overview
 
         Exit codes:
           0 done, 1 not found, 2 usage, 3 precondition failed, 4 no node or leader,
-          5 outcome unknown, 6 refused, 7 local trouble, 9 not on every disk yet
+          5 outcome unknown, 6 rejected, 7 local error, 9 not on every disk yet
         """;
 
     internal static void Write(Command root, TextWriter output)

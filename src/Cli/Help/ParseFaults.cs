@@ -72,7 +72,7 @@ internal static class ParseFaults
     /// </summary>
     internal static string? AdviceOf(ParseResult parsed) => (
         from found in LikeOptions(parsed)
-        select $"'{found.Word}' is no option here, so it counts as the {found.Place}. If you mean that, write it behind '--'.")
+        select $"'{found.Word}' is not an option here, so it counts as the {found.Place}. If you mean that, write it after '--'.")
         .FirstOrDefault();
 
     /// <summary>The fault of a command line that would lose its value; null when there is none.</summary>
@@ -96,7 +96,7 @@ internal static class ParseFaults
         // As in: put key "$value", where the value is -h.
         return parsed.Tokens
             is [.., { Type: TokenType.Argument }, { Type: TokenType.Option, Value: "-h" or "-?" or "--help" } help]
-            ? $"'{help.Value}' asks for help, so nothing was written. If it is the {value.Name}, write it behind '--'."
+            ? $"'{help.Value}' asks for help, so nothing was written. If it is the {value.Name}, write it after '--'."
             : null;
     }
 
@@ -122,8 +122,8 @@ internal static class ParseFaults
         if (!isOption && command.Subcommands.Count == 0)
         {
             return command.Options.Any(option => option.Name == "--prefix")
-                ? $"'{path}' has no place for '{word}'; --prefix {word} takes the keys that begin so"
-                : $"'{path}' has no place for '{word}'; text with spaces goes into quotes";
+                ? $"'{path}' does not accept '{word}'; --prefix {word} takes the keys with that prefix"
+                : $"'{path}' does not accept '{word}'; text with spaces goes into quotes";
         }
 
         var names = isOption ? Options(at) : [.. command.Subcommands.Where(each => !each.Hidden).Select(each => each.Name)];
@@ -170,7 +170,7 @@ internal static class ParseFaults
         type = Nullable.GetUnderlyingType(type) ?? type;
         var wanted = type.IsEnum ? "one of " + string.Join(", ", Enum.GetNames(type)).ToLowerInvariant()
             : type == typeof(bool) ? "true or false"
-            : "a whole number, as 1000";
+            : "an integer, as 1000";
         return $"{name} is {wanted}, not '{(words is [.., var last] ? last.Value : "")}'";
     }
 

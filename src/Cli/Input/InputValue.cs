@@ -34,7 +34,7 @@ internal static class InputValue
             // Also with --json, which may be the very value that was taken for an option.
             await context.Terminal.Error.WriteLineAsync(
                 $"raftctl: the {argument.Name} is empty, as standard input was; '' or '-' says that you mean it. "
-                + $"A {argument.Name} that begins with a dash goes behind '--'.");
+                + $"A {argument.Name} that begins with a dash goes after '--'.");
         }
 
         return read;
@@ -143,7 +143,7 @@ internal static class InputValue
             all.Write(chunk, 0, count);
             if (all.Length > Longest)
             {
-                throw new TooLargeException($"{name} has more than {Longest} bytes, the most that any node takes");
+                throw new TooLargeException($"{name} has more than {Longest} bytes, the maximum that any node accepts");
             }
         }
 

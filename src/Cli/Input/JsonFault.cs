@@ -26,7 +26,7 @@ internal static class JsonFault
         }
 
         return malformed is { LineNumber: { } line, BytePositionInLine: { } place }
-            ? string.Create(CultureInfo.InvariantCulture, $"line {line + 1}, byte {place + 1}, is no JSON: {what}")
+            ? string.Create(CultureInfo.InvariantCulture, $"line {line + 1}, byte {place + 1}, is not JSON: {what}")
             : $"no JSON: {what}";
     }
 }

@@ -77,7 +77,7 @@ internal sealed class StandardOutput : Stream
 
         if (IsUnread && Loss == Loss.Fatal)
         {
-            throw wasUnread ? new OutputException("standard output is closed", inner: null) : new ReaderLeftException("nobody reads standard output to its end");
+            throw wasUnread ? new OutputException("standard output is closed", inner: null) : new ReaderLeftException("standard output was closed before its end");
         }
     }
 

@@ -110,7 +110,7 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
         {
             throw new UpRefusedException(
                 $"{layout.Folder} holds a cluster of {layout.Nodes.Length} nodes, not {count}; "
-                + "leave --nodes out to go on with it, or choose another folder with --data.");
+                + "leave --nodes out to reuse it, or choose another folder with --data.");
         }
 
         var (http, peer) = (layout.Nodes[0].Http.Port, layout.Nodes[0].PeerPort);
@@ -118,7 +118,7 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
             ? layout
             : throw new UpRefusedException(
                 $"{layout.Folder} holds a cluster with HTTP from port {http} and peers from port {peer}; "
-                + "leave --http-port and --peer-port out to go on with it, or choose another folder with --data.");
+                + "leave --http-port and --peer-port out to reuse it, or choose another folder with --data.");
     }
 
     private static NodePlace Place(string folder, LayoutNode node) =>

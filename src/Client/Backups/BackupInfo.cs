@@ -80,7 +80,7 @@ public sealed record BackupInfo
 
         if (!start[..8].SequenceEqual(Magic))
         {
-            throw new InvalidDataException("it is no backup: it does not begin like one");
+            throw new InvalidDataException("it is not a backup: its header is wrong");
         }
 
         var (format, length) = (BinaryPrimitives.ReadInt32LittleEndian(start[8..]), BinaryPrimitives.ReadInt32LittleEndian(start[12..]));

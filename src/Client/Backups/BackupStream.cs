@@ -66,7 +66,7 @@ internal sealed class BackupStream : IDisposable
         var whole = _content.GetHashAndReset();
         if (Info is not { } info || _before != EndMark || !content.AsSpan().SequenceEqual(_tail))
         {
-            throw new InvalidDataException("it is not whole: it does not end with the checksum of what is before");
+            throw new InvalidDataException("it is incomplete: it does not end with the checksum of what is before");
         }
 
         return digest is null || digest.AsSpan().SequenceEqual(whole)

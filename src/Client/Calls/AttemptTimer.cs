@@ -48,7 +48,7 @@ internal sealed class AttemptTimer : IDisposable
     internal long StartedAt { get; }
 
     /// <summary>Why the timer ended the attempt.</summary>
-    internal string Reason { get; private set; } = "no answer in time";
+    internal string Reason { get; private set; } = "no response in time";
 
     private TimeProvider Time => _monitor.Time;
 

@@ -31,9 +31,9 @@ internal sealed partial class ClientTelemetry
         var meter = options.MeterFactory?.Create(CallTrace.SourceName) ?? _shared;
         _duration = meter.CreateHistogram(
             "db.client.operation.duration", "s", "How long calls take, with their retries.", tags: null, _buckets);
-        _retries = meter.CreateCounter<long>("raftcluster.client.retries", "{retry}", "Attempts that were repeated.");
+        _retries = meter.CreateCounter<long>("raftcluster.client.retries", "{retry}", "Attempts that were retried.");
         _leaderChanges = meter.CreateCounter<long>(
-            "raftcluster.client.leader_changes", "{change}", "How often answers named another leader.");
+            "raftcluster.client.leader_changes", "{change}", "How often responses named another leader.");
     }
 
     /// <summary>OpenTelemetry's database attributes of a call.</summary>

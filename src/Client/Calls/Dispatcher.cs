@@ -89,7 +89,7 @@ internal sealed class Dispatcher(
                 // A pause may last longer than it was to, and on a busy machine so may the way here.
                 if (attempts == 1)
                 {
-                    failures.Note(endpoint, new Attempt.NotSent("no time was left to ask it", new TimeoutException()), leavesOpen: false);
+                    failures.Note(endpoint, new Attempt.NotSent("no time was left to try it", new TimeoutException()), leavesOpen: false);
                 }
 
                 throw failures.AsException();
@@ -102,7 +102,7 @@ internal sealed class Dispatcher(
             isAlone |= gathered is null && !failures.LeftOpen;
             var attempt = gathered ?? (isAlone
                 ? await TryAsync(call, endpoint, limits, cancellation)
-                : new Attempt.NotSent("it refused what this was sent together with", new InvalidOperationException("the key may be of a batch's item")));
+                : new Attempt.NotSent("it rejected the batch that contained this request", new InvalidOperationException("the key may be of a batch's item")));
             trace.Attempted(endpoint, attempt);
             if (call.FollowsSession && BeginsSession(call.Session, attempt))
             {
@@ -121,7 +121,7 @@ internal sealed class Dispatcher(
                     throw Failed(call, (Attempt.Answered)attempt, endpoint);
                 case Verdict.Done or Verdict.Fail:
                     throw new OutcomeUnknownException(
-                        $"An earlier attempt may have been applied, and now the write is refused: {((Attempt.Answered)attempt).Failure}",
+                        $"An earlier attempt may have been applied, and now the write is rejected: {((Attempt.Answered)attempt).Failure}",
                         endpoint,
                         Failed(call, (Attempt.Answered)attempt, endpoint));
                 case Verdict.Unknown:
@@ -330,7 +330,7 @@ internal sealed class Dispatcher(
         return answer.Status is not HttpStatusCode.NotFound || answer.Headers.Node is not null
             ? answer
             : throw new RaftClusterException(
-                $"{endpoint} does not answer as a RaftCluster node (404 without a Raft-Node header).", Outcome.NotApplied, endpoint, inner: null);
+                $"{endpoint} does not respond as a RaftCluster node (404 without a Raft-Node header).", Outcome.NotApplied, endpoint, inner: null);
     }
 
     private void Learn(Call call, Attempt attempt)

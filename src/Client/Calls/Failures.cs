@@ -66,8 +66,8 @@ internal sealed class Failures
         };
     }
 
-    private string Summary() => (_last.Values.Any(attempt => attempt is Attempt.Answered) ? "No node answered it: "
-        : _last.Values.Any(attempt => attempt is Attempt.Lost { Cause: TimeoutException }) ? "No node answered in time: "
+    private string Summary() => (_last.Values.Any(attempt => attempt is Attempt.Answered) ? "No node served it: "
+        : _last.Values.Any(attempt => attempt is Attempt.Lost { Cause: TimeoutException }) ? "No node responded in time: "
         : "No node could be reached: ")
         + string.Join("; ", _last.Select(Line)) + ".";
 

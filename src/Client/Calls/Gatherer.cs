@@ -79,7 +79,7 @@ internal sealed class Gatherer(TimeProvider time, Func<Call, Uri, TimeSpan, Canc
             // Still waiting, it is not sent any more.
             var isSent = !waiting.TryTake();
             cancellation.ThrowIfCancellationRequested();
-            return isSent ? new Attempt.Lost("no answer in time", stopped) : new Attempt.NotSent("no room for it in time", stopped);
+            return isSent ? new Attempt.Lost("no response in time", stopped) : new Attempt.NotSent("no capacity for it in time", stopped);
         }
     }
 
@@ -234,7 +234,7 @@ internal sealed class Gatherer(TimeProvider time, Func<Call, Uri, TimeSpan, Canc
         // Something between this client and the node wrote another answer: what became of them, nobody told.
         var lost = own.Length == batch.Count
             ? null
-            : new Attempt.Lost("the answer does not have one for each item", wrong ?? new InvalidDataException($"{own.Length} of {batch.Count}"));
+            : new Attempt.Lost("the response does not have a result for each item", wrong ?? new InvalidDataException($"{own.Length} of {batch.Count}"));
         for (var at = 0; at < batch.Count; at++)
         {
             batch[at].End.TrySetResult(lost ?? own[at]);

@@ -166,5 +166,5 @@ internal sealed class Requests(RaftClusterOptions options, SessionKeeper session
 
     internal static RaftClusterException Malformed(
         string missing, Outcome outcome = Outcome.Unspecified, Exception? inner = null) =>
-        new($"The answer is not a RaftCluster node's: it should have {missing}.", outcome, endpoint: null, inner);
+        new($"The response is not a RaftCluster node's: it should have {missing}.", outcome, endpoint: null, inner);
 }

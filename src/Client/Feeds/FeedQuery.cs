@@ -64,6 +64,6 @@ public sealed record FeedQuery
         ChangeKind.Insert => "insert",
         ChangeKind.Update => "update",
         ChangeKind.Delete => "delete",
-        _ => throw new ArgumentException($"A feed can't be asked for {kind} alone."),
+        _ => throw new ArgumentException($"A feed can't be limited to {kind} alone."),
     };
 }

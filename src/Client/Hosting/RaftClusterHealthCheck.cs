@@ -26,7 +26,7 @@ internal sealed class RaftClusterHealthCheck(RaftClusterClient client) : IHealth
 
         // A token that may read no rows still sees a node's view of the cluster.
         return (await copy).Served is { } alone && failed is not RaftClusterException { Code: "forbidden" }
-            ? HealthCheckResult.Degraded($"Only a node's own copy can be read: {failed!.Message}", failed, Data(alone))
+            ? HealthCheckResult.Degraded($"Only a node's replica can be read: {failed!.Message}", failed, Data(alone))
             : new HealthCheckResult(context.Registration.FailureStatus, failed!.Message, failed);
     }
 

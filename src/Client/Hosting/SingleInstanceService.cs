@@ -83,7 +83,7 @@ public abstract partial class SingleInstanceService : BackgroundService
     [LoggerMessage(4, LogLevel.Information, "{Name} runs on this instance, with fence {Fence}", EventName = "Running")]
     private static partial void LogRunning(ILogger log, string name, long fence);
 
-    [LoggerMessage(5, LogLevel.Warning, "{Name} lost its lock or the cluster, and waits for its next turn",
+    [LoggerMessage(5, LogLevel.Warning, "{Name} lost its lock or the cluster, and waits to acquire the lock again",
         EventName = "Interrupted")]
     private static partial void LogInterrupted(ILogger log, string name, Exception? cause);
 }

@@ -14,7 +14,7 @@ public sealed class CopyCountConverter : JsonConverter<int?>
         {
             "ALL" => LeaderlessOptions.All,
             "MAJORITY" or "QUORUM" => null,
-            _ => throw new JsonException("A number of copies, \"majority\" or \"all\" is expected."),
+            _ => throw new JsonException("A number of replicas, \"majority\" or \"all\" is expected."),
         };
 
     /// <inheritdoc/>

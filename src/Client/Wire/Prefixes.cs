@@ -12,7 +12,7 @@ internal static class Prefixes
     {
         ArgumentNullException.ThrowIfNull(prefix);
         return prefix.EndsWith('*')
-            ? throw new ArgumentException($"{what} is how keys begin, and no pattern: write '{prefix.TrimEnd('*')}' instead of '{prefix}'.", parameter)
+            ? throw new ArgumentException($"{what} is a key prefix, not a pattern: write '{prefix.TrimEnd('*')}' instead of '{prefix}'.", parameter)
             : prefix;
     }
 }

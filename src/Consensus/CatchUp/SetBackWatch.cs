@@ -68,7 +68,7 @@ internal sealed partial class SetBackWatch(
 
     private static partial class Log
     {
-        [LoggerMessage(1244, LogLevel.Warning, "was set back, and answers no read until it has caught up: {Reason}")]
+        [LoggerMessage(1244, LogLevel.Warning, "was rolled back, and serves no read until it has caught up: {Reason}")]
         public static partial void SetBack(ILogger logger, string reason);
     }
 }

@@ -344,11 +344,11 @@ internal sealed partial class Elector(
     private static partial class Log
     {
         [LoggerMessage(
-            1251, LogLevel.Information, "stands for election: {Leader} is {State}, last heard {Silence} ms ago")]
+            1251, LogLevel.Information, "stands for election: {Leader} is {State}, last contact {Silence} ms ago")]
         public static partial void Stands(ILogger logger, string leader, string state, long silence);
 
         [LoggerMessage(
-            1253, LogLevel.Information, "stands for election: no leader was heard in the {Silence} ms since the start")]
+            1253, LogLevel.Information, "stands for election: no leader made contact in the {Silence} ms since the start")]
         public static partial void StandsFirst(ILogger logger, long silence);
     }
 }

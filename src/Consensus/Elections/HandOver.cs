@@ -147,7 +147,7 @@ internal sealed class HandOver(
         }
         catch (OperationCanceledException)
         {
-            return new LeadershipResult.Refused($"{heir.Id} stood for election, and nobody was elected in time");
+            return new LeadershipResult.Refused($"{heir.Id} stood for election, and no node was elected in time");
         }
     }
 

@@ -65,7 +65,7 @@ internal sealed partial class LeaderReach(
         {
             // A request that was sent may only be slow. Its connection is closed now, and the next probe needs a new one.
             var counts = !lost.IsSent && contact.Heard < options.ElectionTimeout;
-            var why = $"it hears the leader, but can't connect to it: {lost.Message}";
+            var why = $"it receives the leader's messages, but can't connect to it: {lost.Message}";
             _failure = new Failure(leader, counts ? count + 1 : count, why);
             if (counts && count + 1 == FailuresInARow)
             {

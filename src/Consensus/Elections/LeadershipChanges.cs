@@ -103,14 +103,14 @@ internal sealed partial class LeadershipChanges(
                 // First, so that it isn't elected again at once; and on the disk, so that a restart in between changes nothing.
                 storage.IsDrained = drained;
                 elector.IsDrained = drained;
-                Log.Drained(logger, drained ? "drained: it leaves leading to the others" : "no longer drained");
+                Log.Drained(logger, drained ? "drained: it avoids leadership" : "no longer drained");
             }
 
             if (drained && await HandOverAsync(null, cancellation).ConfigureAwait(false) is LeadershipResult.Refused refused)
             {
                 elector.IsDrained = false;
                 storage.IsDrained = false;
-                return new LeadershipResult.Refused($"nobody can lead in place of {options.Self.Id}: {refused.Why}");
+                return new LeadershipResult.Refused($"no node can lead instead of {options.Self.Id}: {refused.Why}");
             }
 
             return new LeadershipResult.Done(known.Leader);

@@ -120,7 +120,7 @@ internal sealed class ForwardingQueue(IPeerLink to, long mostWaiting)
         }
         catch (OperationCanceledException) when (replaced.IsCancellationRequested)
         {
-            lost = new PeerUnavailableException("the leader was replaced before it answered") { IsSent = isSent };
+            lost = new PeerUnavailableException("the leader was replaced before it responded") { IsSent = isSent };
         }
         catch (PeerUnavailableException unavailable)
         {

@@ -29,7 +29,7 @@ internal sealed class PendingBatch(ProposalBatch batch)
         }
         else
         {
-            AnswerAll(new Proposal.Unknown("the leader did not answer in time"));
+            AnswerAll(new Proposal.Unknown("the leader did not respond in time"));
         }
     }
 

@@ -121,7 +121,7 @@ internal sealed partial class PeerServer(
                 if (callers.Of(hello.From, hello.Configuration) is not CallerStanding.Answered
                     || hello.Lineage.Contradicts(identity.Lineage()))
                 {
-                    throw new ConnectionAbortedException("it is refused now, and is told why when it connects again");
+                    throw new ConnectionAbortedException("it is rejected now, and is told why when it connects again");
                 }
 
                 if (frame.Kind == FrameKind.SnapshotInstall)
@@ -291,7 +291,7 @@ internal sealed partial class PeerServer(
 
     private static partial class Log
     {
-        [LoggerMessage(1103, LogLevel.Warning, "refused a node's connection from {Address}: {Reason}")]
+        [LoggerMessage(1103, LogLevel.Warning, "rejected a node's connection from {Address}: {Reason}")]
         public static partial void Refused(ILogger logger, string? address, string reason);
 
         [LoggerMessage(1104, LogLevel.Debug, "a node's connection from {Address} ended: {Reason}")]

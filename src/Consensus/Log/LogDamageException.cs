@@ -29,7 +29,7 @@ internal class LogDamageException : Exception
 internal sealed class LogGoneException(string data) : LogDamageException(
     System.IO.Path.Combine(data, LogFolder.Name),
     0,
-    $"{Describe(data)}. Nobody else has what was in it: bring it back, or restore a backup into a new folder")
+    $"{Describe(data)}. No other node has what was in it: bring it back, or restore a backup into a new folder")
 {
     /// <summary>Says so.</summary>
     public static string Describe(string data) =>

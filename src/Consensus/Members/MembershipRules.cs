@@ -159,7 +159,7 @@ internal sealed class MembershipRules(TimeSpan silence, long reach)
         var behind = view.Current.Members.Select(member => (member.Id, Version: view.StateVersionOf(member.Id)))
             .Where(member => member.Version < version)
             .Select(member => member.Version == 0
-                ? $"{member.Id} has not stated its version"
+                ? $"{member.Id} has not reported its version"
                 : $"{member.Id} applies up to {member.Version}");
         return Refuse(
             MembershipRefusal.MembersTooOld,
@@ -237,10 +237,10 @@ internal sealed class MembershipRules(TimeSpan silence, long reach)
 
     private static string Describe(MembershipView view, string id) => view.HealthOf(id) switch
     {
-        { LastContact: null } => "never heard of",
+        { LastContact: null } => "no contact yet",
         { Match: 0 } => "it has nothing of the log yet",
         { IsRecovering: true, Lag: var lag } => $"it is still catching up and gives no vote, {lag} entries behind",
-        { HasFailed: true, LastContact: { } contact } => $"it does not answer, heard of {contact.TotalMilliseconds:0} ms ago",
-        { LastContact: { } contact, Lag: var lag } => $"heard of {contact.TotalMilliseconds:0} ms ago, {lag} entries behind",
+        { HasFailed: true, LastContact: { } contact } => $"it does not respond, last contact {contact.TotalMilliseconds:0} ms ago",
+        { LastContact: { } contact, Lag: var lag } => $"last contact {contact.TotalMilliseconds:0} ms ago, {lag} entries behind",
     };
 }

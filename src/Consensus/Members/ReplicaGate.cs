@@ -90,7 +90,7 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
     }
 
     private static string DescribeLoss(string id) =>
-        $"{id} did not answer, and was removed without a hand-over. Writes to tables without a leader that only {id} "
+        $"{id} did not respond, and was removed without a hand-over. Writes to tables without a leader that only {id} "
         + "has, such as those with w=1, are lost";
 
     private static async ValueTask<RemovalWait?> PrepareAsync(
@@ -148,16 +148,16 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
 
     private string DescribeSilence(ICopyDuties duties, MemberChange change, MembershipView view)
     {
-        var advice = $"If it is lost for good, run 'raftctl member remove {change.Id} --dead', which gives up the rows "
+        var advice = $"If it is lost for good, run 'raftctl member remove {change.Id} --dead', which abandons the rows "
             + "that only it has";
         if (IsLeaving(duties, change))
         {
-            return $"{change.Id} was handing its rows over, and does not answer now: start it again. {advice}";
+            return $"{change.Id} was handing its rows over, and does not respond now: start it again. {advice}";
         }
 
         return rules.UntilDead(view, change.Id) > TimeSpan.Zero
-            ? $"{change.Id} does not answer, and has not been silent long enough to count as dead, so ask again"
-            : $"{change.Id} does not answer, but its address accepts connections: resume or restart it. {advice}";
+            ? $"{change.Id} does not respond, and has not been silent long enough to count as dead, so retry"
+            : $"{change.Id} does not respond, but its address accepts connections: resume or restart it. {advice}";
     }
 }
 

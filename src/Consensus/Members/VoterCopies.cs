@@ -54,7 +54,7 @@ internal sealed class VoterCopies(
     public ValueTask<byte[]> AnswerCopyAsync(PeerChannel channel, ReadOnlyMemory<byte> body, CancellationToken token) =>
         Volatile.Read(ref _copyDuties) is { } duties
             ? duties.AnswerAsync(channel, body, token)
-            : throw new InvalidDataException("this node does not serve its copies of leaderless tables yet");
+            : throw new InvalidDataException("this node does not serve its replicas of leaderless tables yet");
 
     private sealed record KnownHolders(ConfigurationAt Of, CopyHolders Holders);
 }

@@ -45,7 +45,7 @@ internal sealed partial class RoundTripWatch(string member, ConsensusOptions opt
         [LoggerMessage(
             1254,
             LogLevel.Warning,
-            "{Member} takes {RoundTrip} ms to answer, which is too long for an election timeout of {Timeout} ms: "
+            "{Member} takes {RoundTrip} ms to respond, which is too long for an election timeout of {Timeout} ms: "
             + "start all nodes with --election-timeout {Advice}ms")]
         public static partial void TooSlow(ILogger logger, string member, long roundTrip, long timeout, long advice);
     }

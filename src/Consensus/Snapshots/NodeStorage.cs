@@ -120,7 +120,7 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
                 {
                     LocalDisk.Instance.CreateFolder(log);
                     var aside = folders.SetAside(log);
-                    warn?.Invoke($"begins anew, to be rebuilt from the other nodes: {folders.Pointer.Reason}; what its log was is in {aside}");
+                    warn?.Invoke($"is reset, to be rebuilt from the other nodes: {folders.Pointer.Reason}; what its log was is in {aside}");
                 }
 
                 try

@@ -64,7 +64,7 @@ internal sealed partial class SnapshotReceiver(
         var term = new FrameReader(body).Int64();
         if (term < currentTerm())
         {
-            return Refuse($"term {term} is over");
+            return Refuse($"term {term} has ended");
         }
 
         var manifest = SnapshotManifest.Decode(body[8..]);
@@ -98,8 +98,8 @@ internal sealed partial class SnapshotReceiver(
             return null;
         }
 
-        var why = $"its disk has no room for the snapshot: it has {room!.Free >> 20} MiB left, and needs "
-            + $"{(needed >> 20) + 1} MiB beside the old rows; give it more room, or stop it and start it with an "
+        var why = $"its disk has no space for the snapshot: it has {room!.Free >> 20} MiB left, and needs "
+            + $"{(needed >> 20) + 1} MiB beside the old rows; give it more space, or stop it and start it with an "
             + "empty data folder";
         if (!lacked)
         {
@@ -183,7 +183,7 @@ internal sealed partial class SnapshotReceiver(
     }
 
     private string? Refusal(long term, UInt128 id) =>
-        term < currentTerm() ? $"term {term} is over"
+        term < currentTerm() ? $"term {term} has ended"
         : folders.Incoming?.Manifest.Id != id ? "that snapshot was not begun here"
         : null;
 

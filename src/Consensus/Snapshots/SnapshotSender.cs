@@ -128,7 +128,7 @@ internal sealed partial class SnapshotSender(
 
         if (reply.Answer != SnapshotAnswer.Installed)
         {
-            throw new SnapshotRefusedException($"{to.Id} answers {reply.Answer} where it should have installed");
+            throw new SnapshotRefusedException($"{to.Id} responds {reply.Answer} where it should have installed");
         }
 
         var took = time.GetElapsedTime(begunAt);
@@ -203,7 +203,7 @@ internal sealed partial class SnapshotSender(
         var reply = await link.SendSnapshotAsync(frame, limit, token).ConfigureAwait(false);
         return reply.Answer != SnapshotAnswer.Refused
             ? reply
-            : throw new SnapshotRefusedException($"{to.Id} refuses it: {reply.Reason}") { LacksRoom = reply.LacksRoom };
+            : throw new SnapshotRefusedException($"{to.Id} rejects it: {reply.Reason}") { LacksRoom = reply.LacksRoom };
     }
 
     private static long Sent(SnapshotManifest manifest, in SnapshotReply reply) => reply.Answer == SnapshotAnswer.GoOn
@@ -220,7 +220,7 @@ internal sealed partial class SnapshotSender(
         [LoggerMessage(1201, LogLevel.Information, "sends {Peer} a snapshot at entry {Index}: {Bytes} bytes in {Files} files, of which it has {Sent} bytes")]
         public static partial void Begun(ILogger logger, string peer, long index, long bytes, int files, long sent);
 
-        [LoggerMessage(1202, LogLevel.Information, "{Peer} installed the snapshot at entry {Index}, {Milliseconds} ms after it was begun")]
+        [LoggerMessage(1202, LogLevel.Information, "{Peer} installed the snapshot at entry {Index}, {Milliseconds} ms after it started")]
         public static partial void Installed(ILogger logger, string peer, long index, long milliseconds);
 
         [LoggerMessage(1203, LogLevel.Warning, "the snapshot for {Peer} broke off: {Reason}")]

@@ -113,7 +113,7 @@ internal static class ForwardingFrames
                 {
                     // Short transactions can read any number of large rows together, and a frame has a limit.
                     frame.SetLength(start);
-                    Write(writer, new Proposal.Unknown("its answer did not fit beside those of other requests"));
+                    Write(writer, new Proposal.Unknown("its response did not fit beside those of other requests"));
                 }
             }
         }
@@ -138,7 +138,7 @@ internal static class ForwardingFrames
 
             if (count != batches[at].Transactions.Count)
             {
-                throw new InvalidDataException($"{count} answers to {batches[at].Transactions.Count} proposals");
+                throw new InvalidDataException($"{count} responses to {batches[at].Transactions.Count} proposals");
             }
 
             var batch = new Proposal[count];
@@ -226,7 +226,7 @@ internal static class ForwardingFrames
             Answer.Overloaded => new Proposal.Overloaded(),
             Answer.TooNew => new Proposal.TooNew((int)reader.UInt32(), (int)reader.UInt32()),
             Answer.Unknown => new Proposal.Unknown(Encoding.UTF8.GetString(reader.Bytes(reader.Length()))),
-            _ => throw new InvalidDataException($"there is no answer {(byte)answer} to a proposal"),
+            _ => throw new InvalidDataException($"there is no response {(byte)answer} to a proposal"),
         };
     }
 }

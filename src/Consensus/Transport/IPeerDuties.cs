@@ -36,7 +36,7 @@ internal interface IPeerDuties
     /// <summary>Answers another copy of leaderless tables.</summary>
     /// <exception cref="InvalidDataException">This node has none, or the request is none.</exception>
     ValueTask<byte[]> AnswerCopyAsync(PeerChannel channel, ReadOnlyMemory<byte> body, CancellationToken token) =>
-        throw new InvalidDataException("this node has no copy of leaderless tables");
+        throw new InvalidDataException("this node has no replica of leaderless tables");
 
     /// <summary>Answers a frame of a snapshot.</summary>
     ValueTask<byte[]> ReceiveSnapshotAsync(FrameKind kind, ReadOnlyMemory<byte> body, CancellationToken token);

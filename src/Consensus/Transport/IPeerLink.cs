@@ -53,7 +53,7 @@ internal interface IPeerLink : ICopyLink, IDisposable
     /// <inheritdoc/>
     ValueTask<TReply> ICopyLink.AskCopyAsync<TReply>(
         PeerChannel channel, ReadOnlyMemory<byte> frame, Func<ReadOnlyMemory<byte>, TReply> read, TimeSpan limit, CancellationToken token) =>
-        throw new PeerUnavailableException("it has no copy of leaderless tables");
+        throw new PeerUnavailableException("it has no replica of leaderless tables");
 }
 
 /// <summary>The other node gave no answer.</summary>

@@ -83,7 +83,7 @@ internal sealed partial class PeerConnection(
                 PeerTraffic.Received.Add(Frame.HeadLength + body.Length);
                 return kind == expected
                     ? read(body)
-                    : throw new PeerUnavailableException($"{to.Id} could not answer: {Encoding.UTF8.GetString(body.Span)}");
+                    : throw new PeerUnavailableException($"{to.Id} could not respond: {Encoding.UTF8.GetString(body.Span)}");
             }
             catch (Exception lost)
             {
@@ -147,7 +147,7 @@ internal sealed partial class PeerConnection(
     private PeerUnavailableException NoAnswer(Exception lost, TimeSpan limit)
     {
         var reason = lost is OperationCanceledException ? $"not within {limit.TotalMilliseconds:0} ms" : lost.Message;
-        return new PeerUnavailableException($"{to.Id} at {to.Peer} did not answer: {reason}", lost);
+        return new PeerUnavailableException($"{to.Id} at {to.Peer} did not respond: {reason}", lost);
     }
 
     /// <summary>The attempt to connect that is under way, or a new one if there is no connection.</summary>
@@ -242,7 +242,7 @@ internal sealed partial class PeerConnection(
                     identity.Removed(removedBy, refusal);
                 }
 
-                throw new PeerUnavailableException($"{to.Id} at {to.Peer} refused this node: {refusal}");
+                throw new PeerUnavailableException($"{to.Id} at {to.Peer} rejected this node: {refusal}");
             }
 
             _lastRefusal = null;
@@ -290,7 +290,7 @@ internal sealed partial class PeerConnection(
 
         return have == whole
             ? ((FrameKind)_reply[4], _reply.AsMemory(Frame.HeadLength, length))
-            : throw new InvalidDataException("more than one answer to one request");
+            : throw new InvalidDataException("more than one response to one request");
     }
 
     private static async ValueTask<int> ReceiveSomeAsync(PeerSocket from, Memory<byte> into, CancellationToken token)
@@ -344,7 +344,7 @@ internal sealed partial class PeerConnection(
 
     private static partial class Log
     {
-        [LoggerMessage(1101, LogLevel.Warning, "{Peer} at {Address} refuses this node: {Reason}")]
+        [LoggerMessage(1101, LogLevel.Warning, "{Peer} at {Address} rejects this node: {Reason}")]
         public static partial void Refused(ILogger logger, string peer, string address, string reason);
     }
 }

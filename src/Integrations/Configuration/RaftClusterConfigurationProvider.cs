@@ -70,7 +70,7 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
             && (HasValues(_rows) || _source.Optional))
         {
             var values = _rows is null ? "no values" : "the last known values";
-            Report(new IOException($"'{_source.Prefix}' has {values} until the cluster answers. {away.Message}", away));
+            Report(new IOException($"'{_source.Prefix}' has {values} until the cluster responds. {away.Message}", away));
             Data = (_rows ?? ConfigurationRows.None).Flatten();
             return null;
         }

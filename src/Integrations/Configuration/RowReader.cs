@@ -42,7 +42,7 @@ internal static class RowReader
                 // Otherwise it is a text such as "{0} items".
                 if (mustBeJson)
                 {
-                    throw new FormatException($"It is no JSON: {broken.Message}", broken);
+                    throw new FormatException($"It is not JSON: {broken.Message}", broken);
                 }
             }
         }

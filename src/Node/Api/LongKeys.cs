@@ -50,7 +50,7 @@ internal sealed class LongKeys
 
         return new Problem(
             ProblemCode.TooLarge,
-            $"keys of more than {FieldLimits.MaximumKeyLength} bytes are refused, because the keys of the store's "
+            $"keys of more than {FieldLimits.MaximumKeyLength} bytes are rejected, because the keys of the store's "
             + $"files take more than {ByteSize.Show(Most)} of memory; nothing was done: delete such keys and run "
             + "'raftctl compact', or give the nodes more memory");
     }

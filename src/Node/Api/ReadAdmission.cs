@@ -70,8 +70,8 @@ internal static class ReadAdmission
             ? new Problem(ProblemCode.NoLeader, "no leader could be confirmed in time") { Retryable = true }
             : new Problem(ProblemCode.NotCaughtUp, passage switch
             {
-                Passage.NoLeader => "no leader could be confirmed in time, so nobody knows how fresh this copy is",
-                _ => "this copy did not become as fresh as asked in time",
+                Passage.NoLeader => "no leader could be confirmed in time, so it is unknown how fresh this replica is",
+                _ => "this replica did not become as fresh as requested in time",
             })
             { Retryable = true };
 

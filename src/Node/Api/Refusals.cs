@@ -77,9 +77,9 @@ internal static class Refusals
     /// <summary>The request did not name the lock, and its writer may never have heard of it: says why it matters, and what to do.</summary>
     private static string DetailOfGuard(Outcome.Fenced fenced) =>
         $"what it writes is guarded by the lock '{fenced.Lock}', " + (fenced.Fence == 0
-            ? "which nobody holds; nothing changed. Take the lock and send its fence, or drop the guard: "
+            ? "which is not held; nothing changed. Acquire the lock and send its fence, or drop the guard: "
                 + $"DELETE /v1/locks/{Uri.EscapeDataString(fenced.Lock)}?force=true&guard=drop"
-            : $"which is held with fence {fenced.Fence}; nothing changed. Its holder sends that fence along; everybody else waits for the lock");
+            : $"which is held with fence {fenced.Fence}; nothing changed. Its holder sends that fence along; other clients wait for the lock");
 
     /// <summary>What a put that failed for its lease's sake names; null when it failed for another.</summary>
     public static string? LeaseField(Outcome.Failed failed) =>

@@ -12,8 +12,8 @@ namespace RaftCluster.Node.Api;
 internal static class RoomForWrites
 {
     private const string ToDo =
-        "give the disk more room; or delete rows and then drop their history (raftctl compact, POST /v1/compact): "
-        + "that still works, and writes go on by themselves once there is room";
+        "give the disk more space; or delete rows and then drop their history (raftctl compact, POST /v1/compact): "
+        + "that still works, and writes resume automatically once there is free space";
 
     /// <summary>Whether <see cref="Refuse"/> refuses writes that grow.</summary>
     public static bool IsLow(NodeServices node) => LowDisks(node).Length > 0;
@@ -44,7 +44,7 @@ internal static class RoomForWrites
 
         return Full(
             $"the disks of {string.Join(" and ", full.Select(disk => $"{disk.Node} ({ByteSize.Show(disk.Free)} left)"))} are below their reserves, "
-            + $"which leaves no majority of voters with room; nothing was done: {ToDo}",
+            + $"which leaves no majority of voters with free space; nothing was done: {ToDo}",
             full);
     }
 
@@ -57,8 +57,8 @@ internal static class RoomForWrites
         }
 
         return bytes > MaxMerge(node)
-            ? $"the disks have too little room. A transaction has {ByteSize.Show(bytes)} or more with the rows that it "
-                + "replaces, and needs 14 times as much free, beside the working room: give the disks more room"
+            ? $"the disks have too little free space. A transaction has {ByteSize.Show(bytes)} or more with the rows that it "
+                + "replaces, and needs 14 times as much free, beside the working space: give the disks more space"
             : null;
     }
 

@@ -101,7 +101,7 @@ internal sealed class BackupChain
         if (before is not { } previous || first is null)
         {
             return next.IsIncrement
-                ? $"{file} is an increment since revision {next.Since}: name the full backup it goes on first"
+                ? $"{file} is an increment since revision {next.Since}: name the full backup it builds on first"
                 : null;
         }
 
@@ -118,7 +118,7 @@ internal sealed class BackupChain
         if (next.Since > previous.Header.Revision)
         {
             return $"revisions {previous.Header.Revision + 1} to {next.Since} are missing: {previous.File} ends at {previous.Header.Revision}, "
-                + $"and {file} goes on {next.Since}";
+                + $"and {file} builds on {next.Since}";
         }
 
         return next.Revision < previous.Header.Revision || next.Index < previous.Header.Index

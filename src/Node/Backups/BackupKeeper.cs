@@ -140,7 +140,7 @@ internal sealed partial class BackupKeeper : IAsyncDisposable
     {
         if (_consensus.Leadership.IsRebuilding)
         {
-            throw new IOException("this node is being rebuilt from the others: it has no whole copy yet");
+            throw new IOException("this node is being rebuilt from the others: it has no complete replica yet");
         }
 
         using var limit = new CancellationTokenSource(_readIndexTimeout, _time);
@@ -152,12 +152,12 @@ internal sealed partial class BackupKeeper : IAsyncDisposable
             if (readIndex is null)
             {
                 throw new IOException(
-                    "no leader could be confirmed, so nobody knows whether this copy has all that was acknowledged");
+                    "no leader could be confirmed, so it is unknown whether this replica has all that was acknowledged");
             }
         }
         catch (OperationCanceledException) when (!token.IsCancellationRequested)
         {
-            throw new IOException("this copy lacks what the leader has, and did not catch up in time");
+            throw new IOException("this replica lacks what the leader has, and did not catch up in time");
         }
     }
 

@@ -74,7 +74,7 @@ internal sealed class BackupReader : IDisposable
 
             if (kind != BackupFormat.File || _files == Header.Files.Length)
             {
-                throw Damage(At - 1, "a part begins that does not belong there");
+                throw Damage(At - 1, "an unexpected section starts here");
             }
 
             ReadFile(open);
@@ -113,7 +113,7 @@ internal sealed class BackupReader : IDisposable
 
         if (kind != BackupFormat.Piece)
         {
-            throw Damage(At - 1, "a part begins that does not belong there");
+            throw Damage(At - 1, "an unexpected section starts here");
         }
 
         return ReadPiece(least: 1);
@@ -123,7 +123,7 @@ internal sealed class BackupReader : IDisposable
     {
         if (Header.Format != BackupFormat.Version)
         {
-            throw Damage(At - 1, "a part begins that does not belong there");
+            throw Damage(At - 1, "an unexpected section starts here");
         }
 
         (_copies ??= open(new BackupFile(CopiesFile.Name, 0))).Write(ReadPiece(least: 0));
@@ -163,7 +163,7 @@ internal sealed class BackupReader : IDisposable
         var got = _source.ReadAtLeast(start, start.Length, throwOnEndOfStream: false);
         if (got < start.Length || !start.AsSpan(0, 8).SequenceEqual(BackupFormat.Magic))
         {
-            throw new BackupException($"{_name} is no backup: it does not begin like one");
+            throw new BackupException($"{_name} is not a backup: its header is wrong");
         }
 
         _all.AppendData(start);

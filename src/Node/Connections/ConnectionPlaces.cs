@@ -93,7 +93,7 @@ internal sealed partial class ConnectionPlaces(string port, int most, TimeProvid
                 }
 
                 Interlocked.Increment(ref _refused);
-                connection.Abort(new ConnectionAbortedException("the node has as many connections as it takes"));
+                connection.Abort(new ConnectionAbortedException("the node has reached its connection limit"));
                 await connection.DisposeAsync();
                 return null;
             }
@@ -174,6 +174,6 @@ internal sealed partial class ConnectionPlaces(string port, int most, TimeProvid
         }
     }
 
-    [LoggerMessage(1, LogLevel.Warning, "all {Most} places for connections at the {Port} port are taken: idle connections are closed for new ones, and new ones refused when none is idle")]
+    [LoggerMessage(1, LogLevel.Warning, "all {Most} connection slots at the {Port} port are taken: idle connections are closed for new ones, and new ones rejected when none is idle")]
     private static partial void LogFull(ILogger log, string port, int most);
 }

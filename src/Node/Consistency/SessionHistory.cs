@@ -15,7 +15,7 @@ internal sealed partial class SessionHistory(
 {
     /// <summary>What a client of an earlier cluster with the same members is told.</summary>
     private const string Earlier =
-        "is of an earlier cluster with the same members: this one began anew with empty folders";
+        "is of an earlier cluster with the same members: this one restarted with empty folders";
 
     /// <summary>No cluster is restored so often, so an epoch with this bit is a mark.</summary>
     private const int MarkBit = 1 << 30;
@@ -69,7 +69,7 @@ internal sealed partial class SessionHistory(
         origin == 0 ? cluster : cluster with { Epoch = MarkBit | (int)(origin >> 34) };
 
     [LoggerMessage(33, LogLevel.Warning, "rejected a client of an earlier cluster with the same members: this cluster "
-        + "began anew with empty folders. Restart all clients of the earlier one, since its revisions, fences and lease "
+        + "restarted with empty folders. Restart all clients of the earlier one, since its revisions, fences and lease "
         + "ids mean other things here")]
     private static partial void LogEarlierClient(ILogger logger);
 }

@@ -54,10 +54,10 @@ internal static partial class ClockCheck
     private static string Show(DateTimeOffset at) => at.ToString("u", System.Globalization.CultureInfo.InvariantCulture);
 
     [LoggerMessage(6, LogLevel.Warning, "node {Node} waits: this machine's clock says {Now}, and its history has come to {History}. Set the clock. "
-        + "If it is right, a leader's clock was once ahead: start with --accept-history-time, and the node goes on at once")]
+        + "If it is right, a leader's clock was once ahead: start with --accept-history-time, and the node continues at once")]
     private static partial void LogWaitsForClock(ILogger log, string node, string now, string history);
 
-    [LoggerMessage(7, LogLevel.Warning, "node {Node} goes on though its history has come to {History} and the clocks say {Now}: "
+    [LoggerMessage(7, LogLevel.Warning, "node {Node} continues though its history has come to {History} and the clocks say {Now}: "
         + "until then its changes have the time {History}, no history grows old, and finished requests are remembered")]
     private static partial void LogHistoryAhead(ILogger log, string node, string history, string now);
 }

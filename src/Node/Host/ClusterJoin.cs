@@ -115,6 +115,6 @@ internal static partial class ClusterJoin
         return folder.Claim(identity, options.Stated);
     }
 
-    [LoggerMessage(11, LogLevel.Warning, "node {Node} could not join yet, and goes on trying: {Reason}")]
+    [LoggerMessage(11, LogLevel.Warning, "node {Node} could not join yet, and keeps trying: {Reason}")]
     private static partial void LogNotNow(ILogger log, string node, string reason);
 }

@@ -48,7 +48,7 @@ internal static partial class StartChecks
         }
 
         return options.Rebuild && newest.Members.Length == 1 && storage.RebuildReason is null
-            ? new StartFault(ExitCode.Usage, "--rebuild needs other nodes: this one is the whole cluster, and nobody else has its rows")
+            ? new StartFault(ExitCode.Usage, "--rebuild needs other nodes: this is a single-node cluster, and no other node has its rows")
             : null;
     }
 

@@ -86,7 +86,7 @@ internal static partial class Audited
         {
             LogRefused(call.Api.Log, name, audit.Path, OneLine.Of(failed));
             await call.RefuseAsync(new Problem(
-                ProblemCode.AuditFailed, $"what is asked for can't be written to this node's audit log, so nothing was done: {OneLine.Of(failed)}")
+                ProblemCode.AuditFailed, $"the request can't be written to this node's audit log, so nothing was done: {OneLine.Of(failed)}")
             { Retryable = true });
             return;
         }
@@ -259,7 +259,7 @@ internal static partial class Audited
     private static JsonDocument? Parse(byte[] body) =>
         StrictJson.Check(body) is null ? JsonDocument.Parse(body, StrictJson.Options) : null;
 
-    [LoggerMessage(21, LogLevel.Error, "{Action} is refused: it can't be written to the audit log {File}: {Reason}")]
+    [LoggerMessage(21, LogLevel.Error, "{Action} is rejected: it can't be written to the audit log {File}: {Reason}")]
     private static partial void LogRefused(ILogger logger, string action, string file, string reason);
 
     [LoggerMessage(22, LogLevel.Error, "the outcome '{Outcome}' of {Action}, {Id}, can't be written to the audit log {File}: {Reason}")]

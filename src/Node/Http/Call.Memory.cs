@@ -28,7 +28,7 @@ internal sealed partial class Call
     /// <summary>The refusal of a read while an answer of a length has no room; otherwise null.</summary>
     public Problem? RefuseWithoutRoom(long length) => MayChange || AdmitsResponse(length)
         ? null
-        : new(ProblemCode.Overloaded, "answers that clients have not read yet take all the memory for them")
+        : new(ProblemCode.Overloaded, "responses that clients have not read yet take all the memory for them")
         {
             Retryable = true,
         };

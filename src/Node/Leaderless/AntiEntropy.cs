@@ -168,7 +168,7 @@ internal sealed partial class AntiEntropy(CopyParts parts, ILogger logger)
         [LoggerMessage(1912, LogLevel.Information, "compared {Rows} rows of a table without a leader with {Node}: fetched {Fetched}, sent {Sent}")]
         public static partial void Repaired(ILogger logger, string node, long rows, long fetched, long sent);
 
-        [LoggerMessage(1913, LogLevel.Information, "the others have filled this node's copy of the leaderless table made at revision {Table}")]
+        [LoggerMessage(1913, LogLevel.Information, "the others have filled this node's replica of the leaderless table made at revision {Table}")]
         public static partial void Filled(ILogger logger, long table);
     }
 }

@@ -127,8 +127,8 @@ internal sealed class CopyBackup : ICopyRows
                 if (file.Position + page.Length > AlwaysRoom && _parts.Options.IsDiskLow())
                 {
                     throw new IOException(
-                        $"the disk of {_parts.Options.Node} has no room to gather the tables without a leader in a "
-                        + $"file: ask for format 3, "
+                        $"the disk of {_parts.Options.Node} has no space to gather the tables without a leader in a "
+                        + $"file: request format 3, "
                         + "which needs none, with the newest raftctl or with 'Accept: "
                         + "application/vnd.raftcluster.backup; format=3'");
                 }
@@ -186,8 +186,8 @@ internal sealed class CopyBackup : ICopyRows
         }
 
         return _isLocal || page.Lack(default) is not { } few ? RowPages.Merge(page.Pages) : throw new IOException(
-            $"only {few.Answered} of {few.Of} holders of a partition of {table.Name} answer, so the backup might lack "
-            + $"acknowledged writes: see 'raftctl table copies {table.Name}', or ask for a local backup");
+            $"only {few.Answered} of {few.Of} owners of a partition of {table.Name} respond, so the backup might lack "
+            + $"acknowledged writes: see 'raftctl table copies {table.Name}', or request a local backup");
     }
 
     private static IOException Dropped(Table table) =>
@@ -204,9 +204,9 @@ internal sealed class CopyBackup : ICopyRows
         if (!IsEnough(copies))
         {
             throw _parts.Tables.IsDropped(table.Created) ? Dropped(table) : new IOException(
-                $"only {copies} of {_parts.Gossip.Holders.Nodes.Length} copies of {table.Name} answer and are "
+                $"only {copies} of {_parts.Gossip.Holders.Nodes.Length} replicas of {table.Name} respond and are "
                 + $"complete, so the backup might lack "
-                + $"acknowledged writes: see 'raftctl table copies {table.Name}', or ask for a local backup");
+                + $"acknowledged writes: see 'raftctl table copies {table.Name}', or request a local backup");
         }
     }
 }

@@ -96,7 +96,7 @@ internal static class CopyFrames
         var answers = new CopyAnswer[reader.Count(LeastAnswer)];
         if (answers.Length != count)
         {
-            throw new InvalidDataException($"{answers.Length} answers to {count} requests");
+            throw new InvalidDataException($"{answers.Length} responses to {count} requests");
         }
 
         for (var at = 0; at < answers.Length; at++)
@@ -123,6 +123,6 @@ internal static class CopyFrames
         var reader = new FrameReader(body);
         return reader.UInt64() == XxHash3.HashToUInt64(body[8..])
             ? reader
-            : throw new InvalidDataException("what one copy told another was changed on its way");
+            : throw new InvalidDataException("what one replica told another was changed on its way");
     }
 }

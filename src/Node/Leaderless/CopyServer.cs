@@ -214,7 +214,7 @@ internal sealed class CopyServer(
                 hurry();
                 return isDone ? CopyAnswer.Same : CopyAnswer.Refuse(CopyRefusal.NotYet);
             default:
-                throw new InvalidDataException($"no copy is asked question {request.Question}");
+                throw new InvalidDataException($"no replica is asked question {request.Question}");
         }
     }
 }

@@ -42,6 +42,6 @@ internal static class CopySums
             sums.Add(new RowSum(reader.Bytes(reader.UInt16()).ToArray(), reader.UInt64()));
         }
 
-        return isWhole || sums.Count > 0 ? sums : throw new InvalidDataException("a copy's answer ends before it begins");
+        return isWhole || sums.Count > 0 ? sums : throw new InvalidDataException("a replica's response ends before it begins");
     }
 }

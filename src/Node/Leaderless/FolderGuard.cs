@@ -48,7 +48,7 @@ internal sealed partial class FolderGuard(
 
         if (gossip.HasMissedDeletes(facts))
         {
-            own.FailAsSetBack("was set back to an older state, and could bring deleted rows back");
+            own.FailAsSetBack("was rolled back to an older state, and could bring deleted rows back");
         }
 
         var copy = own.Open();
@@ -195,7 +195,7 @@ internal sealed partial class FolderGuard(
     }
 
     [LoggerMessage(1921, LogLevel.Warning,
-        "this node's folder of the tables without a leader was set back: it lacks writes of which {Node} knows. It "
+        "this node's folder of the tables without a leader was rolled back: it lacks writes of which {Node} knows. It "
         + "keeps its rows, and counts for no read until the others have filled it")]
     private static partial void LogSetBack(ILogger logger, string node);
 

@@ -84,7 +84,7 @@ internal sealed class GivenUpRows(
             .ToList();
         own.Lost.Save(
             copy, table.Created, lost.Select(PlaceRange.Of),
-            $"{table.Name} has gone on without this node's disk (--accept-loss), so rows of that disk may have been "
+            $"{table.Name} has continued without this node's disk (--accept-loss), so rows of that disk may have been "
             + "deleted or replaced since");
         foreach (var partition in lost)
         {

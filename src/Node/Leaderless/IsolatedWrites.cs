@@ -43,7 +43,7 @@ internal sealed partial class IsolatedWrites(OwnCopy own, ILogger logger)
 
         _isChanged = true;
         var reason = $"the table without a leader of revision {table} was dropped while this node acknowledged writes "
-            + "to it that no majority took";
+            + "to it that no majority accepted";
         try
         {
             own.Lost.Save(own.Open(), table, LostRows.RangesOf(table), reason, since);

@@ -5,26 +5,26 @@ internal static partial class LossWarnings
 {
     /// <summary>A table goes on without a majority of its disks.</summary>
     [LoggerMessage(1927, LogLevel.Warning,
-        "{Table} goes on without lost disks: writes that only those had are gone, and rows whose deletes only those "
+        "{Table} continues without lost disks: writes that only those had are gone, and rows whose deletes only those "
         + "had are back. A disk that returns sets its rows aside")]
     public static partial void Accepted(ILogger logger, string table);
 
     /// <summary>A voter loses its vote while it is out of reach.</summary>
     [LoggerMessage(1928, LogLevel.Warning,
-        "{Node} loses its vote while it is out of reach. Until it hears of that, it may show old rows of the tables "
+        "{Node} loses its vote while it is unreachable. Until it learns of that, it may show old rows of the tables "
         + "without a leader with r=1, and acknowledge writes with w=1 that a removal loses: stop it")]
     public static partial void SilentVoter(ILogger logger, string node);
 
     /// <summary>An attempt of a write may be applied after its repeat.</summary>
     [LoggerMessage(1929, LogLevel.Warning,
-        "a client has repeated a write to {Table}, and an earlier attempt that was held up may replace a later write "
+        "a client has retried a write to {Table}, and an earlier attempt that was delayed may replace a later write "
         + "of that row: {Reason}. This is logged once a minute at most")]
     public static partial void LateAttempt(ILogger logger, string table, string reason);
 
     /// <summary>Only the age that a repeat states keeps it from replacing a later write.</summary>
     [LoggerMessage(1930, LogLevel.Warning,
-        "a client has repeated a write to {Table}, and only its stated age tells when the first attempt began. If the "
-        + "repeat was held up on its way, it may replace a later write of that row. This is logged once a minute at "
+        "a client has retried a write to {Table}, and only its specified age tells when the first attempt began. If the "
+        + "retry was delayed on its way, it may replace a later write of that row. This is logged once a minute at "
         + "most")]
     public static partial void JudgedByAge(ILogger logger, string table);
 }

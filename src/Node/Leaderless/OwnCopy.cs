@@ -218,7 +218,7 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
         var folder = Path.Combine(options.Data, LocalCopy.FolderName);
         if (File.Exists(Path.Combine(folder, SetBackName)))
         {
-            return BeginAnew(folder, "it was set back. If it has rows that no other node has, rename it to "
+            return BeginAnew(folder, "it was rolled back. If it has rows that no other node has, rename it to "
                 + $"{FolderMerge.FolderName}, which also brings back its rows that were deleted since");
         }
 
@@ -291,7 +291,7 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
         FailStop.Now(StorageFaults.ExitCodeOf(failed.Fault), failed.Message);
     }
 
-    [LoggerMessage(1911, LogLevel.Warning, "this node's copy of the tables without a leader begins anew, to be filled by the others: {Reason}; what it was is in {Aside}")]
+    [LoggerMessage(1911, LogLevel.Warning, "this node's replica of the tables without a leader is reset, to be filled by the others: {Reason}; what it was is in {Aside}")]
     private static partial void LogSetAside(ILogger logger, string reason, string aside);
 
     private async ValueTask<LocalCopy> BeginAsync(LocalCopy copy, long table)

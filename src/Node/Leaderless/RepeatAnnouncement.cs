@@ -56,7 +56,7 @@ internal sealed class RepeatAnnouncement(CopyParts parts)
         // Older nodes neither know the question nor name their attempts.
         if (parts.Layouts.Rows.StateVersion < EntryFormats.OfAnnouncedRepeats)
         {
-            Warn(table, "repeats are ordered only after 'raftctl upgrade finish'");
+            Warn(table, "retries are ordered only after 'raftctl upgrade finish'");
             return repetition;
         }
 
@@ -104,7 +104,7 @@ internal sealed class RepeatAnnouncement(CopyParts parts)
         var answer = await parts.Peers.AskAsync(node, request, PeerChannel.CopyReads).ConfigureAwait(false);
         if (isNeeded && answer is not { IsDone: true })
         {
-            Warn(table, $"{node} can't be told of the repeat, and the write needs no majority");
+            Warn(table, $"{node} can't be notified of the retry, and the write needs no majority");
         }
     }
 

@@ -5,7 +5,7 @@ namespace RaftCluster.Node.Leaderless;
 /// <summary>Holds a change of the voters back, on the leader, until it can lose no row.</summary>
 internal sealed class VoterGate(CopyParts parts, CopyServer server)
 {
-    private const string Look = "the nodes work on it, so ask again; 'raftctl table copies TABLE' shows the copies";
+    private const string Look = "the nodes work on it, so retry; 'raftctl table copies TABLE' shows the replicas";
 
     /// <summary>How long one request waits for the copies.</summary>
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
@@ -44,7 +44,7 @@ internal sealed class VoterGate(CopyParts parts, CopyServer server)
         if (settled <= staying.Length / 2)
         {
             var areSettled = await Task.WhenAll(answers).ConfigureAwait(false);
-            return "too few copies of the tables without a leader are complete and compared since the members changed "
+            return "too few replicas of the tables without a leader are complete and compared since the members changed "
                 + $"last, so this waits for {string.Join(", ", staying.Where((_, at) => !areSettled[at]))}: {Look}";
         }
 

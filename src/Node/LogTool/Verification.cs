@@ -54,7 +54,7 @@ internal sealed class Verification
         writer.WriteLine($"segments  {_totals.Segments}");
         if (_totals.Void > 0)
         {
-            writer.WriteLine($"void      {_totals.Void}, of before the log began anew behind a snapshot: the next start removes them");
+            writer.WriteLine($"void      {_totals.Void}, of before the log was reset behind a snapshot: the next start removes them");
         }
 
         writer.WriteLine($"records   {_totals.Records}, by which {_totals.Replaced} entries were replaced");

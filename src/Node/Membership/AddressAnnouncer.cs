@@ -74,6 +74,6 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
     [LoggerMessage(12, LogLevel.Information, "the members know node {Node} at {Url} and {Peer} now")]
     private static partial void LogMoved(ILogger log, string node, string url, string peer);
 
-    [LoggerMessage(13, LogLevel.Warning, "node {Node} could not tell its new addresses yet, and goes on trying: {Reason}")]
+    [LoggerMessage(13, LogLevel.Warning, "node {Node} could not announce its new addresses yet, and keeps trying: {Reason}")]
     private static partial void LogNotYet(ILogger log, string node, string reason);
 }

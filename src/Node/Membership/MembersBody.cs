@@ -43,13 +43,13 @@ internal sealed record MembersBody(
 internal sealed record MemberBody(
     string Id,
     [Described(Words = typeof(MemberRole))] string Role,
-    [Described("How it gets a vote: by itself when it has caught up, when role voter is asked for, or not at all (a read replica).", Words = typeof(Promotion))]
+    [Described("How it gets a vote: by itself when it has caught up, when role voter is requested, or not at all (a read replica).", Words = typeof(Promotion))]
     string Promote,
     [Described("The base URL of its HTTP API: http://HOST:PORT, the host an IP address or a DNS name.")] string Url,
     [Described("Where it listens for the other nodes: HOST:PORT.")] string Peer,
     [Described("The last entry known to be on its disk.")] long? MatchIndex = null,
     [Described("How many entries it lacks.")] long? Lag = null,
-    [Described("Milliseconds since it last answered the leader; absent for never.")] long? LastContactMs = null,
+    [Described("Milliseconds since it last responded to the leader; absent for never.")] long? LastContactMs = null,
     [Described("Its zone, for placed tables; absent until one is made or an operator states it.")] string? Zone = null,
     [Described("Its share of the partitions of placed tables; absent as the zone is.")] int? Weight = null)
 {

@@ -93,7 +93,7 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
         catch (Exception lost) when (lost is HttpRequestException or SocketException or IOException
             || (lost is OperationCanceledException && !token.IsCancellationRequested))
         {
-            return new MembersReply.NotNow($"{Addresses.Show(at)} did not answer: {OneLine.Of(lost)}");
+            return new MembersReply.NotNow($"{Addresses.Show(at)} did not respond: {OneLine.Of(lost)}");
         }
     }
 
@@ -104,11 +104,11 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
             var members = JsonSerializer.Deserialize(bytes, MembersJson.Default.MembersBody);
             return members is { Id: not null }
                 ? new MembersReply.Done(members)
-                : new MembersReply.Refused("it answers as no node of this product does");
+                : new MembersReply.Refused("it does not respond like a RaftCluster node");
         }
         catch (JsonException)
         {
-            return new MembersReply.Refused("it answers as no node of this product does");
+            return new MembersReply.Refused("it does not respond like a RaftCluster node");
         }
     }
 

@@ -17,7 +17,7 @@ internal static class EtcdCallSeries
 
     public static readonly SeriesDefinition Duration = _all.Histogram(
         "raftcluster_etcd_request_duration_seconds",
-        "How long a call of an etcd client took to be answered. "
+        "How long a call of an etcd client took to complete. "
             + "Streams, which last as long as their clients like, are not in it.",
         Series.RequestBuckets,
         Methods,

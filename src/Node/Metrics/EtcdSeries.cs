@@ -31,7 +31,7 @@ internal static class EtcdSeries
         "etcd_server_proposals_pending", "Proposals that are in no entry yet.");
     public static readonly SeriesDefinition Failed =
         Counter("etcd_server_proposals_failed_total",
-            "Proposals that were refused for overload, or whose outcome is unknown.");
+            "Proposals that were rejected for overload, or whose outcome is unknown.");
 
     public static readonly SeriesDefinition Quota =
         Gauge("etcd_server_quota_backend_bytes", "The size that the store can reach before the disk is low.");
@@ -48,10 +48,10 @@ internal static class EtcdSeries
 
     public static readonly SeriesDefinition RoundTrips =
         Histogram(
-            "etcd_network_peer_round_trip_time_seconds", "How long a member took to answer a heartbeat.", _trips, "To");
+            "etcd_network_peer_round_trip_time_seconds", "How long a member took to respond to a heartbeat.", _trips, "To");
     public static readonly SeriesDefinition PeerFailures =
         Counter("etcd_network_peer_sent_failures_total",
-            "Heartbeat intervals in which a member gave this leader no answer.", "To");
+            "Heartbeat intervals in which a member gave this leader no response.", "To");
     public static readonly SeriesDefinition PeerSent = Counter(
         "etcd_network_peer_sent_bytes_total", "Bytes sent to other nodes.");
     public static readonly SeriesDefinition PeerReceived =
@@ -65,7 +65,7 @@ internal static class EtcdSeries
     public static readonly SeriesDefinition Handled = Counter(
         "grpc_server_handled_total", "Calls that ended.", [.. _call, "grpc_code"]);
     public static readonly SeriesDefinition Handling =
-        Histogram("grpc_server_handling_seconds", "How long a call with one answer took.", _calls, _call);
+        Histogram("grpc_server_handling_seconds", "How long a call with one response took.", _calls, _call);
 
     public static readonly SeriesDefinition Memory = Gauge(
         "process_resident_memory_bytes", "The memory that the process holds.");

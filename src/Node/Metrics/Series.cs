@@ -29,10 +29,10 @@ internal static class Series
 
     // Who the node is.
     public static readonly SeriesDefinition BuildInfo = Gauge("raftcluster_build_info", "1; the labels say which version runs, on which runtime.", 1, "version", "runtime");
-    public static readonly SeriesDefinition NodeInfo = Gauge("raftcluster_node_info", "1; the labels say which node of which cluster and epoch answers.", 1, "node", "cluster", "cluster_id", "epoch");
+    public static readonly SeriesDefinition NodeInfo = Gauge("raftcluster_node_info", "1; the labels say which node of which cluster and epoch responds.", 1, "node", "cluster", "cluster_id", "epoch");
     public static readonly SeriesDefinition HealthCheck = Gauge("raftcluster_health_check", "1 when a check of /readyz passes, 0 when it fails.", 8, "check");
     public static readonly SeriesDefinition Rebuilding = Gauge("raftcluster_rebuilding", "1 while the node's disk lost what it had and is being filled from the others.");
-    public static readonly SeriesDefinition Drained = Gauge("raftcluster_drained", "1 while the node leaves leading to the others, for maintenance.");
+    public static readonly SeriesDefinition Drained = Gauge("raftcluster_drained", "1 while the node avoids leadership, for maintenance.");
 
     // Consensus.
     public static readonly SeriesDefinition HasLeader = Gauge("raftcluster_has_leader", "1 when the node knows a leader.");
@@ -43,7 +43,7 @@ internal static class Series
     public static readonly SeriesDefinition Term = Gauge("raftcluster_term", "The node's term.");
     public static readonly SeriesDefinition Voters = Gauge("raftcluster_voters", "Members with a vote, as the node has it.");
     public static readonly SeriesDefinition Learners = Gauge("raftcluster_learners", "Members without a vote, as the node has it.");
-    public static readonly SeriesDefinition VotersInContact = Gauge("raftcluster_voters_in_contact", "Voters that answered the leader within an election timeout, itself among them; leader only.");
+    public static readonly SeriesDefinition VotersInContact = Gauge("raftcluster_voters_in_contact", "Voters that responded to the leader within an election timeout, itself among them; leader only.");
     public static readonly SeriesDefinition CommitIndex = Gauge("raftcluster_commit_index", "The last entry that is known to be committed.");
     public static readonly SeriesDefinition AppliedIndex = Gauge("raftcluster_applied_index", "The last entry that is applied to the rows.");
     public static readonly SeriesDefinition FirstIndex = Gauge("raftcluster_log_first_index", "The first entry that the log holds.");
@@ -65,16 +65,16 @@ internal static class Series
     public static readonly SeriesDefinition LogSize = Gauge("raftcluster_log_size_bytes", "The bytes of the log's records on disk.");
 
     // The other members.
-    public static readonly SeriesDefinition PeerRoundTrip = Histogram("raftcluster_peer_round_trip_seconds", "How long a member took to answer a heartbeat; leader only.", _quick, Members, "peer");
-    public static readonly SeriesDefinition PeerLastContact = Gauge("raftcluster_peer_last_contact_seconds", "Time since a member last answered the leader, or, on a follower, since the leader last spoke.", Members, "peer");
+    public static readonly SeriesDefinition PeerRoundTrip = Histogram("raftcluster_peer_round_trip_seconds", "How long a member took to respond to a heartbeat; leader only.", _quick, Members, "peer");
+    public static readonly SeriesDefinition PeerLastContact = Gauge("raftcluster_peer_last_contact_seconds", "Time since a member last responded to the leader, or, on a follower, since the leader last spoke.", Members, "peer");
     public static readonly SeriesDefinition FollowerLagEntries = Gauge("raftcluster_follower_lag_entries", "Entries of the leader's log that are not known to be on a member's disk; leader only.", Members, "peer");
     public static readonly SeriesDefinition FollowerLagBytes = Gauge("raftcluster_follower_lag_bytes", "The bytes of those entries in the leader's log; leader only.", Members, "peer");
     public static readonly SeriesDefinition FollowerLagSeconds = Gauge("raftcluster_follower_lag_seconds", "How long ago the first of those entries was made, 0 for none; leader only.", Members, "peer");
 
     // Snapshots.
     public static readonly SeriesDefinition SnapshotsTaken = Counter("raftcluster_snapshots_taken_total", "Times that the rows were brought to disk and the log cut behind them.");
-    public static readonly SeriesDefinition SnapshotsSent = Counter("raftcluster_snapshots_sent_total", "Snapshots for other members, by how that ended; one that broke off goes on where it ended.", 2, "result");
-    public static readonly SeriesDefinition SnapshotsReceived = Counter("raftcluster_snapshots_received_total", "Snapshots that came whole, by whether they could be installed.", 2, "result");
+    public static readonly SeriesDefinition SnapshotsSent = Counter("raftcluster_snapshots_sent_total", "Snapshots for other members, by how that ended; one that broke off continues where it ended.", 2, "result");
+    public static readonly SeriesDefinition SnapshotsReceived = Counter("raftcluster_snapshots_received_total", "Snapshots that arrived complete, by whether they could be installed.", 2, "result");
     public static readonly SeriesDefinition SnapshotBytesSent = Counter("raftcluster_snapshot_sent_bytes_total", "Bytes of snapshots that were sent.");
     public static readonly SeriesDefinition SnapshotDuration = Histogram("raftcluster_snapshot_send_duration_seconds", "From the beginning of a snapshot to its installation by the receiver.", _transfers);
     public static readonly SeriesDefinition TransferDone = Gauge("raftcluster_snapshot_transfer_done_bytes", "How far a snapshot has come that is on its way now; peer is who gets it, direction is send or receive.", Members, "peer", "direction");
@@ -86,11 +86,11 @@ internal static class Series
     public static readonly SeriesDefinition StatesCompared = Counter("raftcluster_state_comparisons_total", "Times that the node's state hash was compared with its leader's at the same entry and was the same; a difference stops the node.");
 
     // Reads.
-    public static readonly SeriesDefinition ReadGate = Counter("raftcluster_read_gate_passages_total", "Reads that asked whether this copy is fresh enough, by consistency and answer.", Levels * 3, "consistency", "passage");
-    public static readonly SeriesDefinition ReadGateWait = Histogram("raftcluster_read_gate_wait_seconds", "How long a read waited until the copy was fresh enough, or gave up. Local reads do not wait.", _waits, Levels, "consistency");
+    public static readonly SeriesDefinition ReadGate = Counter("raftcluster_read_gate_passages_total", "Reads that checked whether this replica is fresh enough, by consistency and result.", Levels * 3, "consistency", "passage");
+    public static readonly SeriesDefinition ReadGateWait = Histogram("raftcluster_read_gate_wait_seconds", "How long a read waited until the replica was fresh enough, or timed out. Local reads do not wait.", _waits, Levels, "consistency");
     public static readonly SeriesDefinition ReadStaleness = Histogram("raftcluster_read_staleness_seconds", "How far behind at most a read was that the node served by itself; a linearizable one is not behind and not counted.", _staleness, Levels, "consistency");
-    public static readonly SeriesDefinition Staleness = Gauge("raftcluster_staleness_seconds", "How far behind the leader this copy is at most, now.");
-    public static readonly SeriesDefinition Forwards = Counter("raftcluster_forwarded_requests_total", "Requests that were sent on to the leader, by what became of them.", 3, "result");
+    public static readonly SeriesDefinition Staleness = Gauge("raftcluster_staleness_seconds", "How far behind the leader this replica is at most, now.");
+    public static readonly SeriesDefinition Forwards = Counter("raftcluster_forwarded_requests_total", "Requests that were forwarded to the leader, by what became of them.", 3, "result");
 
     // The change feed.
     public static readonly SeriesDefinition FeedReaders = Gauge("raftcluster_feed_readers", "Readers of the change feed on this node, by where they are: in the rows, catching up, or at the end.", 3, "state");
@@ -109,13 +109,13 @@ internal static class Series
 
     // Tables without a leader.
     public static readonly SeriesDefinition LeaderlessTables = Gauge("raftcluster_leaderless_tables", "Tables without a leader.");
-    public static readonly SeriesDefinition LeaderlessIncomplete = Gauge("raftcluster_leaderless_incomplete_tables", "Tables without a leader whose copy here lacks rows that it acknowledged: the others are filling it, and it answers no reads.");
-    public static readonly SeriesDefinition LeaderlessWaiting = Gauge("raftcluster_leaderless_waiting_rows", "Hints: rows that the node has yet to bring to a copy which did not answer.", Members, "peer");
-    public static readonly SeriesDefinition LeaderlessRepairs = Counter("raftcluster_leaderless_repairs_total", "Rows of tables without a leader that were brought to copies which lacked them, by what found them.", 3, "cause");
+    public static readonly SeriesDefinition LeaderlessIncomplete = Gauge("raftcluster_leaderless_incomplete_tables", "Tables without a leader whose replica here lacks rows that it acknowledged: the others are filling it, and it serves no reads.");
+    public static readonly SeriesDefinition LeaderlessWaiting = Gauge("raftcluster_leaderless_waiting_rows", "Hints: rows that the node has yet to bring to a replica which did not respond.", Members, "peer");
+    public static readonly SeriesDefinition LeaderlessRepairs = Counter("raftcluster_leaderless_repairs_total", "Rows of tables without a leader that were brought to replicas which lacked them, by what found them.", 3, "cause");
     public static readonly SeriesDefinition LeaderlessRequests = Counter("raftcluster_leaderless_requests_total", "Requests for a row of a table without a leader: done, sloppy (on fewer disks than w), too-few-copies, unknown or refused.", 5, "result");
-    public static readonly SeriesDefinition LeaderlessSpread = Histogram("raftcluster_leaderless_spread_seconds", "From a write's first disk to its last, for writes that every copy took: so long a read with r=1 may be stale.", _disk);
-    public static readonly SeriesDefinition LeaderlessCompared = Gauge("raftcluster_leaderless_comparison_age_seconds", "Time since the node last compared its copies with another voter's to the end, or since it began to try.", Members, "peer");
-    public static readonly SeriesDefinition LeaderlessTombstones = Gauge("raftcluster_leaderless_tombstones", "Deleted and expired rows that the last sweep left in the node's copy.");
+    public static readonly SeriesDefinition LeaderlessSpread = Histogram("raftcluster_leaderless_spread_seconds", "From a write's first disk to its last, for writes that every replica accepted: for this long a read with r=1 may be stale.", _disk);
+    public static readonly SeriesDefinition LeaderlessCompared = Gauge("raftcluster_leaderless_comparison_age_seconds", "Time since the node last compared its replicas with another voter's to the end, or since it began to try.", Members, "peer");
+    public static readonly SeriesDefinition LeaderlessTombstones = Gauge("raftcluster_leaderless_tombstones", "Deleted and expired rows that the last sweep left in the node's replica.");
     public static readonly SeriesDefinition LeaderlessUnreadable = Counter(
         "raftcluster_leaderless_unreadable_total",
         "How often a request or a sweep met a stored row that can't be read. Lists leave such a row out; a put or a "
@@ -123,7 +123,7 @@ internal static class Series
     public static readonly SeriesDefinition LeaderlessLostFiles = Gauge(
         "raftcluster_leaderless_lost_files",
         "Files in the node's data folder with acknowledged rows that no table shows: the node has set them aside.");
-    public static readonly SeriesDefinition LeaderlessForgotten = Counter("raftcluster_leaderless_forgotten_total", "Deleted and expired rows that the node's copy forgot after every member had them.");
+    public static readonly SeriesDefinition LeaderlessForgotten = Counter("raftcluster_leaderless_forgotten_total", "Deleted and expired rows that the node's replica forgot after every member had them.");
 
     // Placed tables.
     public static readonly SeriesDefinition PlacementPartitions = Gauge(
@@ -132,14 +132,14 @@ internal static class Series
         "raftcluster_placement_moving_partitions", "Partitions that move now, in the whole cluster.");
     public static readonly SeriesDefinition PlacementDegraded = Gauge(
         "raftcluster_placement_degraded_partitions",
-        "Partitions with a holder whose disk is lost or whose member is removed, in the whole cluster.");
+        "Partitions with an owner whose disk is lost or whose member is removed, in the whole cluster.");
     public static readonly SeriesDefinition PlacementStrays = Gauge(
-        "raftcluster_placement_stray_partitions", "Partitions of which the node has rows to hand to their holders.");
+        "raftcluster_placement_stray_partitions", "Partitions of which the node has rows to hand to their owners.");
     public static readonly SeriesDefinition PlacementFilled = Counter(
         "raftcluster_placement_filled_total", "Partitions that the node has fetched for a move.");
     public static readonly SeriesDefinition PlacementStandIns = Counter(
         "raftcluster_placement_stand_in_writes_total",
-        "Copies on stand-ins that counted for the node's sloppy writes.");
+        "Replicas on stand-ins that counted for the node's sloppy writes.");
 
     // Clusters that share tables, and conflicts.
     public static readonly SeriesDefinition SiteLag = Gauge("raftcluster_site_lag_seconds", "For how long something of another site has been missing here; leader only.", Sites, "site");
@@ -174,14 +174,14 @@ internal static class Series
     public static readonly SeriesDefinition StoreCache = Gauge("raftcluster_rocksdb_block_cache_bytes", "Bytes of files that are kept in memory.");
     public static readonly SeriesDefinition StoreCacheLimit = Gauge("raftcluster_rocksdb_block_cache_capacity_bytes", "How many bytes of files may be kept in memory.");
     public static readonly SeriesDefinition StoreReaders = Gauge("raftcluster_rocksdb_table_readers_bytes", "Bytes of memory for indexes and filters beside the cache.");
-    public static readonly SeriesDefinition StoreErrors = Counter("raftcluster_rocksdb_background_errors_total", "Failures behind the scenes: rewrites that were put off for lack of room among them.");
+    public static readonly SeriesDefinition StoreErrors = Counter("raftcluster_rocksdb_background_errors_total", "Background errors, including compactions postponed for lack of disk space.");
 
     // The disk.
     public static readonly SeriesDefinition DiskSize = Gauge("raftcluster_disk_size_bytes", "The size of the disk that the data folder is on.");
     public static readonly SeriesDefinition DiskFree = Gauge("raftcluster_disk_free_bytes", "The free bytes that the node can use.");
     public static readonly SeriesDefinition DiskReserve = Gauge("raftcluster_disk_reserve_bytes", "How many bytes of it are to stay free.");
     public static readonly SeriesDefinition DiskWorking = Gauge("raftcluster_disk_working_bytes", "How many bytes the store needs beside the reserve, to rewrite its files.");
-    public static readonly SeriesDefinition DiskLow = Gauge("raftcluster_disk_low", "1 while there is less free than both: only what makes room is written.");
+    public static readonly SeriesDefinition DiskLow = Gauge("raftcluster_disk_low", "1 while there is less free than both: only writes that free space are accepted.");
     public static readonly SeriesDefinition DiskUsage = Gauge(
         "raftcluster_disk_usage_bytes", "The bytes of the data folder, by kind.", 8, "kind");
 
@@ -197,14 +197,14 @@ internal static class Series
 
     // HTTP.
     private const int RoutesAndVerbs = 96;
-    public static readonly SeriesDefinition HttpRequests = Counter("raftcluster_http_requests_total", "Requests that were answered, by route, method and status; 499 when the client left before.", 8 * RoutesAndVerbs, "route", "method", "code");
-    public static readonly SeriesDefinition HttpDuration = Histogram("raftcluster_http_request_duration_seconds", "How long a request took to be answered. The change feed, which has no end, is not in it.", _requests, RoutesAndVerbs, "route", "method");
-    public static readonly SeriesDefinition HttpInFlight = Gauge("raftcluster_http_requests_in_flight", "Requests that are being answered, readers of the change feed among them.");
+    public static readonly SeriesDefinition HttpRequests = Counter("raftcluster_http_requests_total", "Requests that were completed, by route, method and status; 499 when the client left before.", 8 * RoutesAndVerbs, "route", "method", "code");
+    public static readonly SeriesDefinition HttpDuration = Histogram("raftcluster_http_request_duration_seconds", "How long a request took to complete. The change feed, which has no end, is not in it.", _requests, RoutesAndVerbs, "route", "method");
+    public static readonly SeriesDefinition HttpInFlight = Gauge("raftcluster_http_requests_in_flight", "Requests that are in progress, readers of the change feed among them.");
 
     // Connections.
     public static readonly SeriesDefinition Connections = Gauge("raftcluster_connections", "Connections that are open, by port: http for clients, peer for other nodes.", 2, "port");
     public static readonly SeriesDefinition ConnectionsLimit = Gauge("raftcluster_connections_limit", "How many there may be: then idle ones are closed for new ones.", 2, "port");
-    public static readonly SeriesDefinition ConnectionsClosed = Counter("raftcluster_connections_closed_total", "Connections that were closed because there were too many: idle ones for new ones, or new ones that were refused.", 4, "port", "reason");
+    public static readonly SeriesDefinition ConnectionsClosed = Counter("raftcluster_connections_closed_total", "Connections that were closed because there were too many: idle ones for new ones, or new ones that were rejected.", 4, "port", "reason");
     public static readonly SeriesDefinition OpenFilesLimit = Gauge("raftcluster_open_files_limit", "How many files and connections the process may have open; process_open_handles says how many it has.");
 
     // Budgets.

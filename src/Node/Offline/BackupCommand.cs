@@ -30,7 +30,7 @@ internal static class BackupCommand
         rows prints the rows of tables without a leader, for 'raftctl backup load'. --rows-later leaves those of placed
         tables out of a restore.
         FILE is a full backup; increments follow in their order.
-        --raise-revision goes on above all revisions of the old cluster, and drops the history. That is the default for a
+        --raise-revision continues above all revisions of the old cluster, and drops the history. That is the default for a
         cluster that etcd's clients have used; --keep-revision turns it off.
         Exit codes: 0 done or sound, 2 usage, 3 the folder can't be used, 5 the disk fails, 6 it is full, 7 damaged.
         """;
@@ -153,7 +153,7 @@ internal static class BackupCommand
         foreach (var table in restored.Later)
         {
             error.WriteLine(
-                $"raftcluster-node: {table} refuses requests until its rows are loaded: let the other nodes join, run "
+                $"raftcluster-node: {table} rejects requests until its rows are loaded: let the other nodes join, run "
                 + $"'raftctl table placement {table} --wait', and then 'raftctl backup load {chain.Files[^1]}'");
         }
 
@@ -195,7 +195,7 @@ internal static class BackupCommand
         }
 
         output.WriteLine($"it is node {identity.Node} of a new cluster {identity.ClusterId}, epoch {identity.Epoch}: session tokens and feed");
-        output.WriteLine("cursors of the cluster that was backed up are refused there");
+        output.WriteLine("cursors of the cluster that was backed up are rejected there");
         output.WriteLine($"start it   {Product.Command} --node {identity.Node} --data {data} --http {identity.Http} --peer {identity.Peer}");
         output.WriteLine($"and more   {Product.Command} --node ID --data NEW-FOLDER --http URL --peer HOST:PORT --join {identity.Http}");
         return ExitCode.Ok;
@@ -210,7 +210,7 @@ internal static class BackupCommand
         {
             if (!long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var revision))
             {
-                return $"--to-revision '{text}' is no revision";
+                return $"--to-revision '{text}' is not a revision";
             }
 
             upTo = revision;
@@ -233,7 +233,7 @@ internal static class BackupCommand
 
         if (read["--cluster"] is { } cluster && !NodeName.IsValid(cluster))
         {
-            return $"--cluster '{cluster}' is no name: {NodeName.Form}";
+            return $"--cluster '{cluster}' is not a valid name: {NodeName.Form}";
         }
 
         if (Addresses.ReadUrl(http, out var url) is { } wrongUrl)

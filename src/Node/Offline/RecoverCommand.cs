@@ -17,8 +17,8 @@ internal static class RecoverCommand
 
         Without --i-accept-data-loss it shows what each surviving data folder holds, and changes nothing.
         With it, the folder that holds most becomes the only member of a new cluster, in the next epoch of the history.
-        ACKNOWLEDGED WRITES MAY BE LOST: those that only the lost nodes had on their disks. Nobody can tell how many.
-        --raise-revision goes on above all revisions of the old cluster, and drops the history. That is the default for a
+        ACKNOWLEDGED WRITES MAY BE LOST: those that only the lost nodes had on their disks. Their number is unknown.
+        --raise-revision continues above all revisions of the old cluster, and drops the history. That is the default for a
         cluster that etcd's clients have used; --keep-revision turns it off.
         Exit codes: 0 shown or done, 2 usage, 3 the folders can't be used, 5 the disk fails, 6 it is full.
         """;
@@ -127,7 +127,7 @@ internal static class RecoverCommand
     private static void Warn(TextWriter output, SurvivingFolder newest)
     {
         output.WriteLine("NOTHING WAS CHANGED.");
-        output.WriteLine("While a majority of the nodes can come back, or their disks can, do not go on: start them instead.");
+        output.WriteLine("While a majority of the nodes can come back, or their disks can, do not continue: start them instead.");
         output.WriteLine($"With {Accept}, {newest.Path} becomes a cluster of one member. WRITES THAT WERE ACKNOWLEDGED MAY BE LOST:");
         output.WriteLine("those that only the lost nodes had on their disks. Writes that were never acknowledged may appear.");
     }

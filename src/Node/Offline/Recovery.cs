@@ -67,7 +67,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
 
         return Apart is []
             ? null
-            : "these folders have two histories, because a majority began anew with empty folders. Name only those "
+            : "these folders have two histories, because a majority restarted with empty folders. Name only those "
                 + $"of the one that you want to keep: {string.Join("; ", folders.Select(DescribeHistory))}";
     }
 

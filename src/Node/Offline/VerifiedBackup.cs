@@ -123,7 +123,7 @@ internal static class VerifiedBackup
             output.WriteLine($"rows       {(tables.Length == 0 ? "none" : tables)}; {survey.Versions} versions in history");
         }
 
-        output.WriteLine(survey is null ? "sound, by its checksums" : "sound: every row was read, and the state hash is the one stated");
+        output.WriteLine(survey is null ? "sound, by its checksums" : "sound: every row was read, and the state hash is the one specified");
     }
 
     private static void Say(TextWriter output, string file, BackupHeader header)

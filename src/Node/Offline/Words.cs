@@ -50,7 +50,7 @@ internal sealed class Words
             }
             else if (!options.Contains(word))
             {
-                fault = $"{word} is no option here{NearestName.Hint(word, options.Concat(switches))}";
+                fault = $"{word} is not an option here{NearestName.Hint(word, options.Concat(switches))}";
             }
             else if (assigned is null && at + 1 == words.Length)
             {
@@ -58,7 +58,7 @@ internal sealed class Words
             }
             else if (!read._options.TryAdd(word, assigned ?? words[++at]))
             {
-                fault = $"{word} is stated twice";
+                fault = $"{word} is specified twice";
             }
         }
 

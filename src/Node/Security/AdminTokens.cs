@@ -59,7 +59,7 @@ internal sealed partial class AdminTokens
     private static partial void LogSkipped(ILogger log, string reason);
 
     [LoggerMessage(
-        1807, LogLevel.Warning, "the administrators' tokens are withdrawn, and other nodes refuse this one: {Reason}")]
+        1807, LogLevel.Warning, "the administrators' tokens are withdrawn, and other nodes reject this one: {Reason}")]
     private static partial void LogWithdrawn(ILogger log, string reason);
 
     private sealed record Set(string First, byte[][] Hashes)

@@ -44,17 +44,17 @@ internal static class CertificateDoubts
 
         if ((status & ~X509ChainStatusFlags.NotTimeValid) != 0)
         {
-            found.Add((Reason.Authority, $"the certificate of {own.Subject} is of none of the CAs in --tls-ca, so other nodes don't take it: {own.Issuer} signed it"));
+            found.Add((Reason.Authority, $"the certificate of {own.Subject} is of none of the CAs in --tls-ca, so other nodes reject it: {own.Issuer} signed it"));
         }
 
         if (self is not null && !NodeCertificates.IsOf(own, self.Id, self))
         {
             found.Add((Reason.Node, $"the certificate of {own.Subject} names {string.Join(", ", NodeCertificates.NamesOf(own))}, "
-                + $"and neither {self.Id} nor {self.Url.Host}, so other nodes don't take it"));
+                + $"and neither {self.Id} nor {self.Url.Host}, so other nodes reject it"));
         }
         else if (self is not null && self.Url.Scheme == Uri.UriSchemeHttps && !NodeCertificates.Names(own, self.Url.Host))
         {
-            found.Add((Reason.Address, $"the certificate of {own.Subject} does not name {self.Url.Host}, which clients are told of this node, so they may not take it"));
+            found.Add((Reason.Address, $"the certificate of {own.Subject} does not name {self.Url.Host}, which this node advertises to clients, so they may reject it"));
         }
 
         return found;

@@ -202,7 +202,7 @@ internal sealed partial class NodeCertificates : IPeerProtection
         return names is null ? [certificate.Subject] : names.EnumerateDnsNames().Concat(names.EnumerateIPAddresses().Select(address => address.ToString()));
     }
 
-    [LoggerMessage(1803, LogLevel.Warning, "{Who} is not taken for one of the cluster: {Reason}")]
+    [LoggerMessage(1803, LogLevel.Warning, "{Who} is not accepted as a member of the cluster: {Reason}")]
     private static partial void LogDoubt(ILogger log, string who, string reason);
 
     [LoggerMessage(1805, LogLevel.Warning, "{What}")]

@@ -35,7 +35,7 @@ internal static class NodeKey
     private static string Fault(TlsOptions files, X509Certificate2Collection certificates, string key) =>
         string.IsNullOrWhiteSpace(key) ? "is empty: a private key is expected (PEM)"
         : key.Contains("ENCRYPTED", StringComparison.Ordinal)
-            ? $"holds a key that is encrypted, and nobody is there to type its password: 'openssl pkey -in {files.Key} -out NEW-FILE' writes it without"
+            ? $"holds a key that is encrypted, and the node can't prompt for its password: 'openssl pkey -in {files.Key} -out NEW-FILE' writes it without"
         : key.Contains("OPENSSH PRIVATE KEY", StringComparison.Ordinal) ? "holds a key for SSH: one in PEM is expected, from -----BEGIN PRIVATE KEY----- on"
         : !key.Contains("PRIVATE KEY-----", StringComparison.Ordinal)
             ? "holds no private key: PEM is expected, from -----BEGIN PRIVATE KEY----- on"

@@ -138,7 +138,7 @@ internal sealed partial class WatchedFiles<T>
 
     private byte[][] Contents() => [.. _files.Select(TextFile.ReadBytes)];
 
-    [LoggerMessage(1801, LogLevel.Information, "read anew: {Files}")]
+    [LoggerMessage(1801, LogLevel.Information, "reloaded: {Files}")]
     private static partial void LogRead(ILogger log, string files);
 
     [LoggerMessage(1802, LogLevel.Warning, "what was read before stays in use: {Reason}")]

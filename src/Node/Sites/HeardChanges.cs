@@ -37,7 +37,7 @@ internal static class HeardChanges
             || row.Seen.Has(Stamp.At(1, SharedRecord.Unstamped)) || record.IsWrite || !record.Agreed.IsEmpty
             || (row.Merged is not null && table.Definition.Conflicts != ConflictRule.Merge))
         {
-            throw new LinkFault(LinkReason.Malformed, $"it tells of a row of {change.Table} that can't be one");
+            throw new LinkFault(LinkReason.Malformed, $"it sends a row of {change.Table} that can't be one");
         }
 
         var latest = SharedRows.LatestIn(row.Seen);
@@ -48,7 +48,7 @@ internal static class HeardChanges
         {
             var remedy = latest > MaximumTime
                 ? "Follow 'A clock was far ahead' in docs/operate/site-recovery.md"
-                : "The link goes on when all sites have state version 6, or when that time has come";
+                : "The link continues when all sites have state version 6, or when that time has come";
             throw new LinkFault(
                 LinkReason.Clock,
                 $"it has a write of {change.Table} whose time is {ahead} s ahead: a clock is wrong, or was. {remedy}");
@@ -72,7 +72,7 @@ internal static class HeardChanges
         change.Table == table.Name && change.Kind is SiteChangeKind.Row or SiteChangeKind.Lost
             ? Check(change, table, now, rows)
             : throw new LinkFault(
-                LinkReason.Malformed, $"it tells of rows of {change.Table} in the copy of {table.Name}");
+                LinkReason.Malformed, $"it sends rows of {change.Table} in the copy of {table.Name}");
 
     /// <summary>
     /// The change that takes over a table's forgotten tombstones; null when there are no new ones. It must come behind
@@ -132,7 +132,7 @@ internal static class HeardChanges
         }
         catch (InvariantException malformed)
         {
-            throw new LinkFault(LinkReason.Malformed, $"its answer can't be read: {malformed.Message}");
+            throw new LinkFault(LinkReason.Malformed, $"its response can't be read: {malformed.Message}");
         }
     }
 }

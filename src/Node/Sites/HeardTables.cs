@@ -76,7 +76,7 @@ internal sealed class HeardTables(LocalSite local)
     {
         var known = TableNames.IsValid(told.Name)
             ? local.FindTable(told.Name)
-            : throw new LinkFault(LinkReason.Malformed, $"it shares '{told.Name}', which is no name of a table");
+            : throw new LinkFault(LinkReason.Malformed, $"it shares '{told.Name}', which is not a valid table name");
         var isFollowed = copy is { Here: not 0 } && copy.Here == known?.Definition.Sharing.Base;
         try
         {
@@ -138,7 +138,7 @@ internal sealed class HeardTables(LocalSite local)
             ? null
             : new LinkFault(
                 LinkReason.Clock,
-                $"it takes no writes of this site, whose history is {ahead} s ahead of its clock: upgrade all sites "
+                $"it accepts no writes of this site, whose history is {ahead} s ahead of its clock: upgrade all sites "
                 + "and run 'raftctl upgrade finish' at each, or follow 'A clock was far ahead' "
                 + "in docs/operate/site-recovery.md");
     }

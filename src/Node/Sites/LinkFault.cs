@@ -47,12 +47,12 @@ internal sealed class LinkFault(LinkReason reason, string message) : Exception(m
     {
         _ when fault.GetBaseException() is LinkFault link => link,
         OutOfMemoryException => new(LinkReason.Here, "this node has too little memory for its changes"),
-        OperationCanceledException => new(LinkReason.Unreachable, "it does not answer in time"),
+        OperationCanceledException => new(LinkReason.Unreachable, "it does not respond in time"),
         HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } => new(LinkReason.Tls, $"TLS fails: {fault.GetBaseException().Message}"),
         HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError } =>
             new(LinkReason.Unreachable, $"it can't be reached: {fault.Message}"),
         HttpRequestException or IOException => new(LinkReason.Unreachable, $"the connection broke: {fault.GetBaseException().Message}"),
-        _ => new(LinkReason.Malformed, $"its answer can't be read: {fault.Message}"),
+        _ => new(LinkReason.Malformed, $"its response can't be read: {fault.Message}"),
     };
 
     /// <summary>A reason as it is written.</summary>

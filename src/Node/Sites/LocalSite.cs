@@ -165,7 +165,7 @@ internal sealed record LocalSite(
             Proposal.Done => throw new LinkFault(LinkReason.Starting, "the site or a table was changed here meanwhile"),
             Proposal.TooNew => throw new LinkFault(LinkReason.Version, "not all nodes here run a version with shared tables: 'raftctl status' shows them"),
             Proposal.NoRoom tight => throw new LinkFault(
-                LinkReason.Here, $"the disk of {tight.Node} has too little room for the changes: give it more room"),
+                LinkReason.Here, $"the disk of {tight.Node} has too little free space for the changes: give it more space"),
             Proposal.Overloaded => throw new LinkFault(LinkReason.Here, "too many writes wait in this cluster"),
             _ => throw new LinkFault(LinkReason.Here, "this cluster commits no writes now"),
         };

@@ -32,7 +32,7 @@ internal static class ShareAdvice
     /// <summary>The table here has rows from before its sharing, and this site has shared it earlier.</summary>
     public static string OfOldRows(string table, bool hasSums)
     {
-        var refill = $"To fill {table} anew, save its rows with 'raftctl row list {table} --json', and run 'raftctl "
+        var refill = $"To fill {table} again, save its rows with 'raftctl row list {table} --json', and run 'raftctl "
             + $"table unshare {table}' and 'raftctl table drop {table}' here. To keep the rows here instead, do that "
             + "at the other sites";
         return hasSums
@@ -43,8 +43,8 @@ internal static class ShareAdvice
 
     /// <summary>This cluster replaces a lost one, and has not heard a third site of the table.</summary>
     public static string OfUnheardSite(string table, string site) =>
-        $"its {table} may be a table that the other sites have dropped, so this site first hears {site}: link the two "
-        + $"with 'raftctl site add'. If {site} is out of reach and the table is the right one, run 'raftctl table join "
+        $"its {table} may be a table that the other sites have dropped, so this site first synchronizes with {site}: link the two "
+        + $"with 'raftctl site add'. If {site} is unreachable and the table is the right one, run 'raftctl table join "
         + $"{table}' here";
 
     /// <summary>Two other sites have two tables of one name, and this site knows neither.</summary>

@@ -78,7 +78,7 @@ internal static class SharingChange
             return !isForced && before is { Sites.Length: > 2 } && before.Homes.Any(home => home.Site == own)
                 ? new Fault(
                     "home",
-                    $"has rows that are written at {own}, and the other sites go on: give them away first with "
+                    $"has rows that are written at {own}, and the other sites continue: give them away first with "
                     + "'raftctl table home'. If no other site has this table any more, unshare it with --force")
                 : null;
         }

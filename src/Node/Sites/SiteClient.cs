@@ -98,7 +98,7 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
     {
         if (answer.Content.Headers.ContentType?.MediaType != "application/problem+json")
         {
-            return new LinkFault(LinkReason.Unreachable, $"its address answers {(int)answer.StatusCode} {answer.ReasonPhrase}, and not as a node does");
+            return new LinkFault(LinkReason.Unreachable, $"its address returns {(int)answer.StatusCode} {answer.ReasonPhrase}, and not as a node does");
         }
 
         using var problem = JsonDocument.Parse(body);
@@ -108,10 +108,10 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
             (_, "no-such-resource") => new(LinkReason.Version, "it runs a version without shared tables: upgrade it"),
             (_, "unauthenticated" or "forbidden") => new(
                 LinkReason.Refused,
-                $"it refuses: {detail}. Run 'raftctl token create {own} --role site' there, and put the line '{site} TOKEN' into the file of --site-tokens here"),
-            (HttpStatusCode.Conflict, _) => new(LinkReason.OtherSite, $"it refuses: {detail}"),
-            ( >= HttpStatusCode.InternalServerError, _) => new(LinkReason.Unreachable, $"it can't answer now: {detail}"),
-            _ => new(LinkReason.Refused, $"it refuses: {detail}"),
+                $"it rejects the request: {detail}. Run 'raftctl token create {own} --role site' there, and put the line '{site} TOKEN' into the file of --site-tokens here"),
+            (HttpStatusCode.Conflict, _) => new(LinkReason.OtherSite, $"it rejects the request: {detail}"),
+            ( >= HttpStatusCode.InternalServerError, _) => new(LinkReason.Unreachable, $"it can't respond now: {detail}"),
+            _ => new(LinkReason.Refused, $"it rejects the request: {detail}"),
         };
     }
 }

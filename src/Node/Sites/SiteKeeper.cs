@@ -119,7 +119,7 @@ internal sealed class SiteKeeper : IAsyncDisposable
         {
             var state = _links.TryGetValue(site.Name, out var link)
                 ? link.Link.State
-                : new LinkState(new LinkFault(LinkReason.Starting, "it was not asked yet"), _local.Time.GetTimestamp());
+                : new LinkState(new LinkFault(LinkReason.Starting, "it was not contacted yet"), _local.Time.GetTimestamp());
             var shared = tables.FindAll(table => table.Definition.Sites.Contains(site.Name));
             var asked = site with { Round = Math.Max(site.Round, _askedRounds.GetValueOrDefault(site.Name)) };
             found.Add(

@@ -33,7 +33,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
     private int _timeouts;
 
     /// <summary>How it is. Safe from any thread.</summary>
-    public LinkState State { get; private set; } = new(new LinkFault(LinkReason.Starting, "it was not asked yet"), local.Time.GetTimestamp());
+    public LinkState State { get; private set; } = new(new LinkFault(LinkReason.Starting, "it was not contacted yet"), local.Time.GetTimestamp());
 
     /// <summary>Runs while this node leads.</summary>
     public async Task RunAsync(CancellationToken stop)
@@ -94,7 +94,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         {
             throw new LinkFault(
                 LinkReason.OtherSite,
-                "it shows an id that it has given up: its folders were set back. It takes a new id when it hears this "
+                "it shows an id that it has retired: its folders were rolled back. It gets a new id when it contacts this "
                 + "site");
         }
 
@@ -133,7 +133,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             _cursor = default;
             throw new LinkFault(
                 LinkReason.OtherSite,
-                $"it has lost its revision {from - 1}: its folders were set back. It takes a new id when it hears this "
+                $"it has lost its revision {from - 1}: its folders were rolled back. It gets a new id when it contacts this "
                 + $"site. "
                 + "If it runs 0.2.0, upgrade it, or restore it from a backup of itself");
         }
@@ -309,7 +309,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         {
             throw new LinkFault(
                 LinkReason.OtherSite,
-                $"another cluster than before is called {name}. If it replaces a lost one, run 'raftctl site remove {name}' and add it anew; otherwise rename it");
+                $"another cluster than before is called {name}. If it replaces a lost one, run 'raftctl site remove {name}' and add it again; otherwise rename it");
         }
 
         // An answer that was long on its way makes the clock look late, so the quickest of the last ones counts.
@@ -364,7 +364,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
 
     [LoggerMessage(
         2320, LogLevel.Warning,
-        "the folders of this site were set back, as the site {Site} shows: it has a new id, and all shared tables are "
+        "the folders of this site were rolled back, as the site {Site} shows: it has a new id, and all shared tables are "
         + "compared")]
     private static partial void LogSetBack(ILogger log, string site);
 }

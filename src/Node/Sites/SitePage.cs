@@ -59,7 +59,7 @@ internal sealed record SitePage(PageHead Head, ReadOnlyMemory<byte> Changes)
         var length = page.Length < Prefix ? -1 : BinaryPrimitives.ReadInt32LittleEndian(page.Span[1..]);
         return length >= 0 && length <= page.Length - Prefix && JsonSerializer.Deserialize(page.Span.Slice(Prefix, length), SiteJson.Default.PageHead) is { } head
             ? new SitePage(head, page[(Prefix + length)..]) { Format = page.Span[0] }
-            : throw new LinkFault(LinkReason.Malformed, "its answer is cut short");
+            : throw new LinkFault(LinkReason.Malformed, "its response is cut short");
     }
 }
 

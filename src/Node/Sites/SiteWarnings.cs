@@ -86,7 +86,7 @@ internal sealed partial class SiteWarnings(
                 OldVersion,
                 site,
                 $"the site {site} is below state version 6, so deleted rows can return and writes can be lost if it is "
-                + "set back, restored or shares a table again. Upgrade it, and run 'raftctl upgrade finish' there");
+                + "rolled back, restored or shares a table again. Upgrade it, and run 'raftctl upgrade finish' there");
         }
 
         if (historyAhead > HeardChanges.MostAhead)
@@ -102,8 +102,8 @@ internal sealed partial class SiteWarnings(
     private static SiteWarning OfSetBack(string own, string time) => new(
         SetBack,
         own,
-        $"the site {own} was set back, and noticed that at {time}. Its writes that had reached no other site are lost. "
-        + "If its processes were set back too, or it is below state version 6, its new writes may have replaced lost "
+        $"the site {own} was rolled back, and noticed that at {time}. Its writes that had reached no other site are lost. "
+        + "If its processes were rolled back too, or it is below state version 6, its new writes may have replaced lost "
         + "ones without a conflict: the other sites' history has the earlier values. To dismiss this, run "
         + $"'raftctl site name {own}'");
 

@@ -50,7 +50,7 @@ internal sealed class TableLists
         if (head.Gone is { } gone)
         {
             var before = known
-                ?? throw new LinkFault(LinkReason.Malformed, "it tells changes of a list of tables that it never sent");
+                ?? throw new LinkFault(LinkReason.Malformed, "it sends changes of a list of tables that it never sent");
             var replaced = gone.Concat(head.Tables.Select(static table => table.Name)).ToHashSet(
                 StringComparer.Ordinal);
             var tables = before.Tables.Where(table => !replaced.Contains(table.Name)).Concat(head.Tables);

@@ -180,12 +180,12 @@ public sealed partial class NodeSpace : IAsyncDisposable
     }
 
     [LoggerMessage(1601, LogLevel.Warning,
-        "the disk of {Folder} has {Free} bytes left, below the reserve of {Reserve} and the {Working} to work with: only what makes room is written until there are {Enough}")]
+        "the disk of {Folder} has {Free} bytes left, below the reserve of {Reserve} and the {Working} to work with: only writes that free space are accepted until there are {Enough}")]
     private static partial void LogLow(ILogger logger, string folder, long free, long reserve, long working, long enough);
 
     [LoggerMessage(1602, LogLevel.Information, "the disk of {Folder} has {Free} bytes left, which is enough again")]
     private static partial void LogEnough(ILogger logger, string folder, long free);
 
-    [LoggerMessage(1603, LogLevel.Warning, "the disk of {Folder} does not say how much room it has: {Reason}")]
+    [LoggerMessage(1603, LogLevel.Warning, "the disk of {Folder} does not report its free space: {Reason}")]
     private static partial void LogUnread(ILogger logger, string folder, string reason);
 }

@@ -82,7 +82,7 @@ internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func
 
     private static string? WhyBehind(long entries, SnapshotProgress? awaited) => awaited switch
     {
-        { LacksRoom: true } => "this node needs a snapshot of the leader's rows, and its disk has no room for it",
+        { LacksRoom: true } => "this node needs a snapshot of the leader's rows, and its disk has no space for it",
         not null => "this node needs a snapshot of the leader's rows",
         _ => entries > Reach ? $"{entries} committed entries are not applied yet" : null,
     };
@@ -94,9 +94,9 @@ internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func
             return null;
         }
 
-        var copy = $"this node's copy of {tables} of the tables without a leader";
+        var copy = $"this node's replica of {tables} of the tables without a leader";
         return IsDiskLow()
-            ? $"the others can't fill {copy}, because its disk is low: give the disk more room"
+            ? $"the others can't fill {copy}, because its disk is low: give the disk more space"
             : $"the others have yet to fill {copy}: see 'raftctl table copies TABLE'";
     }
 
@@ -126,7 +126,7 @@ internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func
             }
             else if (time.GetElapsedTime(_triedAt) is var since && since >= HangsAfter)
             {
-                _notWritable = string.Create(CultureInfo.InvariantCulture, $"the disk has not answered for {since.TotalSeconds:0} s");
+                _notWritable = string.Create(CultureInfo.InvariantCulture, $"the disk has not responded for {since.TotalSeconds:0} s");
             }
 
             return _notWritable;

@@ -19,7 +19,7 @@ internal static class HealthCommand
         The options are the node's own, from the command line, the environment and the file; --node, --http or --members, and
         --listen tell where it is. Without --ready it asks whether the process works (/livez), with it whether the node can
         serve (/readyz): don't restart a node that can't; what it lacks may be the other nodes.
-        Exit codes: 0 it is well, 1 it is not, or does not answer within 5 s, 2 usage.
+        Exit codes: 0 it is healthy, 1 it is not, or does not respond within 5 s, 2 usage.
         """;
 
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(5);

@@ -42,7 +42,7 @@ internal sealed class HealthProbe : IDisposable
         }
         catch (Exception none) when (none is HttpRequestException or OperationCanceledException && !token.IsCancellationRequested)
         {
-            return new HealthAnswer(false, $"{_http.BaseAddress!.GetLeftPart(UriPartial.Authority)} does not answer: {none.Message}");
+            return new HealthAnswer(false, $"{_http.BaseAddress!.GetLeftPart(UriPartial.Authority)} does not respond: {none.Message}");
         }
     }
 

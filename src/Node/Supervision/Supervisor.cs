@@ -61,6 +61,6 @@ internal sealed partial class Supervisor(ILogger log)
         }
     }
 
-    [LoggerMessage(31, LogLevel.Warning, "the service manager could not be told how this node is: {Reason}")]
+    [LoggerMessage(31, LogLevel.Warning, "the service manager could not be notified of this node's state: {Reason}")]
     private static partial void LogDeaf(ILogger log, string reason);
 }

@@ -81,6 +81,6 @@ internal sealed partial class WatchdogNotifier : IAsyncDisposable
         }
     }
 
-    [LoggerMessage(32, LogLevel.Warning, "node {Node} does not answer itself: {Reason}")]
+    [LoggerMessage(32, LogLevel.Warning, "node {Node} does not respond to its own health check: {Reason}")]
     private static partial void LogNoAnswer(ILogger log, string node, string reason);
 }

@@ -38,7 +38,7 @@ internal static class DefinitionReader
 
         if (reader.Has("history"))
         {
-            const string Detail = "can't be stated for one table: a node's --keep-history is for all";
+            const string Detail = "can't be specified for one table: a node's --keep-history is for all";
             reader.Fail("history", new Fault("history", Detail, FaultKind.NotSupported));
         }
 
@@ -168,7 +168,7 @@ internal static class DefinitionReader
     private static Fault? ReadMost(JsonElement json, out long? most)
     {
         most = WholeNumber.Of(json);
-        return json.ValueKind == JsonValueKind.Null || most >= 0 ? null : new Fault("", "is a whole number from 0, or null for no limit");
+        return json.ValueKind == JsonValueKind.Null || most >= 0 ? null : new Fault("", "is an integer from 0, or null for no limit");
     }
 
     private static Fault? ReadKey(JsonElement json, out TableKey key)

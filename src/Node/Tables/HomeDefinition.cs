@@ -42,7 +42,7 @@ internal static class HomeDefinition
                 : (member.Value, 1, null);
             if (site.ValueKind != JsonValueKind.String || !NodeName.IsValid(site.GetString()!))
             {
-                return new Fault(Places.Member("", member.Name), $"is no name of a site: {NodeName.Form}");
+                return new Fault(Places.Member("", member.Name), $"is not a valid site name: {NodeName.Form}");
             }
 
             read.Add(new TableHome(member.Name, site.GetString()!, turn, from));
@@ -106,7 +106,7 @@ internal static class HomeDefinition
             {
                 return new Fault(
                     Places.Member("home", home.Prefix),
-                    "can't move until this site has heard all others. If they can't be heard, " + AddForce);
+                    "can't move until this site has synchronized with all others. If they can't be reached, " + AddForce);
             }
 
             if (holder != own && !isForced)

@@ -56,8 +56,8 @@ internal static class LeaderlessDefinition
         : definition.Conflicts == ConflictRule.Home ? new Fault("conflicts", "can't be home, which needs one writing cluster: a table with a leader has that")
         : definition.Key == TableKey.Revision ? new Fault(
             "key", "can't be revision in a table without a leader, which has no order of writes: leave it out, and POST makes a UUID")
-        : definition.MaxRows is not null ? new Fault("maxRows", "can't be held to in a table without a leader: no node knows all writes")
-        : definition.MaxBytes is not null ? new Fault("maxBytes", "can't be held to in a table without a leader: no node knows all writes")
+        : definition.MaxRows is not null ? new Fault("maxRows", "can't be enforced in a table without a leader: no node knows all writes")
+        : definition.MaxBytes is not null ? new Fault("maxBytes", "can't be enforced in a table without a leader: no node knows all writes")
         : null;
 
     /// <summary>Why one definition can't replace another; null when it can, as far as this part goes.</summary>
@@ -65,7 +65,7 @@ internal static class LeaderlessDefinition
         before.Leaderless is null != wanted.Leaderless is null
             ? new Fault("leaderless", before.Leaderless is null
                 ? "can't be added to a table whose rows the leader writes: make a new table"
-                : "can't be taken away from a table: make a new one")
+                : "can't be removed from a table: make a new one")
         : before.Conflicts != wanted.Conflicts && !((before.Sites.IsEmpty || wanted.Sites.IsEmpty) && before.Leaderless is null)
             ? new Fault("conflicts", $"can't change: it is {before.Conflicts.Name()}, and the rows are kept by that")
             : null;
@@ -185,6 +185,6 @@ internal static class LeaderlessDefinition
             && read is >= 1 or LeaderlessSettings.All ? read : null;
         return count is not null
             ? null
-            : new Fault("", "is a number of copies from 1 on, \"majority\" or \"all\"");
+            : new Fault("", "is a number of replicas from 1 on, \"majority\" or \"all\"");
     }
 }

@@ -152,7 +152,7 @@ internal sealed class ObjectReader
             return number;
         }
 
-        Fail(name, string.Create(CultureInfo.InvariantCulture, $"is no whole number from {least} to {most}"));
+        Fail(name, string.Create(CultureInfo.InvariantCulture, $"is not an integer from {least} to {most}"));
         return null;
     }
 
@@ -186,7 +186,7 @@ internal sealed class ObjectReader
 
         var unseen = _known.ToHashSet();
         var name = _json.EnumerateObject().First(member => !unseen.Remove(member.Name)).Name;
-        var detail = _known.Contains(name) ? "is stated twice" : $"is unknown here{NearestName.Hint(name, _known)}";
+        var detail = _known.Contains(name) ? "is specified twice" : $"is unknown here{NearestName.Hint(name, _known)}";
         Fail(name, new Fault(Places.Member("", name), detail));
     }
 

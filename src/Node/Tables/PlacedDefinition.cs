@@ -31,7 +31,7 @@ internal static class PlacedDefinition
             JsonValueKind.Number when WholeNumber.IntOf(json) is >= 1 and var count => count,
             _ => null,
         };
-        return n is null ? new Fault("", "is a number of copies, from 1 on; without it every voter has a copy") : null;
+        return n is null ? new Fault("", "is a number of replicas, from 1 on; without it every voter has a replica") : null;
     }
 
     /// <summary>Reads <c>partitions</c>.</summary>
@@ -97,7 +97,7 @@ internal static class PlacedDefinition
         if (before is not null)
         {
             return new Fault(
-                place, $"can't place this table, of which each of the {cluster.Voters} voters has a copy: {Anew}");
+                place, $"can't place this table, of which each of the {cluster.Voters} voters has a replica: {Anew}");
         }
 
         return wanted.N > 0

@@ -39,7 +39,7 @@ internal static class SitesDefinition
             var name = item.ValueKind == JsonValueKind.String ? item.GetString()! : "";
             if (!NodeName.IsValid(name) || names.Contains(name))
             {
-                return new Fault(Places.Item("", names.Count), names.Contains(name) ? "is there twice" : $"is no name of a site: {NodeName.Form}");
+                return new Fault(Places.Item("", names.Count), names.Contains(name) ? "is there twice" : $"is not a valid site name: {NodeName.Form}");
             }
 
             names.Add(name);

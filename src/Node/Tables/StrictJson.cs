@@ -72,7 +72,7 @@ internal static class StrictJson
         {
             return new Fault(walk.Place, string.Create(
                 CultureInfo.InvariantCulture,
-                $"is no JSON: it breaks off or goes wrong at line {malformed.LineNumber + 1}, byte {malformed.BytePositionInLine + 1}"));
+                $"is not JSON: it breaks off or goes wrong at line {malformed.LineNumber + 1}, byte {malformed.BytePositionInLine + 1}"));
         }
     }
 

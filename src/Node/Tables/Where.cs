@@ -77,7 +77,7 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
         operand = JsonText.Write(writer => writer.WriteStringValue(Text));
         return type is ColumnType.String or ColumnType.Any
             ? null
-            : new Fault(Column, $"is compared with '{Text}', which is no JSON of type {type.Name()}");
+            : new Fault(Column, $"is compared with '{Text}', which is not JSON of type {type.Name()}");
     }
 
     private static bool Fits(ColumnType type, byte[] json)

@@ -43,7 +43,7 @@ internal sealed partial class ExportWatch(Uri endpoint, int queueLength, ILogger
                 if (_toldAt is not { } at || time.GetElapsedTime(at) >= Pause)
                 {
                     (_told, _toldAt, _isTold) = (lost, time.GetTimestamp(), true);
-                    LogLost(log, endpoint, lost, arrived ? "more of them are made than can be sent" : _reasons.Last ?? "the collector refused them");
+                    LogLost(log, endpoint, lost, arrived ? "more of them are made than can be sent" : _reasons.Last ?? "the collector rejected them");
                 }
             }
             else if (arrived && _isTold)

@@ -83,7 +83,7 @@ public sealed class BackupFormatTests : IDisposable
     public async Task A_complaint_says_what_is_wrong_and_where()
     {
         var whole = await FullAsync();
-        Assert.Equal("b is no backup: it does not begin like one", Fault([.. "something else"u8], full: true));
+        Assert.Equal("b is not a backup: its header is wrong", Fault([.. "something else"u8], full: true));
         Assert.Equal("b is of format 4; this version reads 1 to 3",
             Fault([.. whole[..8], 4, 0, 0, 0, .. whole[12..]], full: true));
         Assert.Equal($"b is cut short: it ends at byte {whole.Length - 1}, in the checksum of the whole backup", Fault(whole[..^1], full: true));

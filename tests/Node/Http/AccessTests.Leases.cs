@@ -107,9 +107,9 @@ public sealed partial class AccessTests
         var guard = await node.SendAsync("PUT", "/v1/locks/jobs?guard=jobs/*", null, Showing(Admin));
 
         Assert.Equal((400, "on[1]"), (token.Status, token.Field));
-        Assert.Contains("'kv/web/' is for every key that begins so", token.Text, StringComparison.Ordinal);
+        Assert.Contains("'kv/web/' is for every key with that prefix", token.Text, StringComparison.Ordinal);
         Assert.Equal((400, "guard"), (guard.Status, guard.Field));
-        Assert.Contains("'jobs/' guards every key that begins so", guard.Text, StringComparison.Ordinal);
+        Assert.Contains("'jobs/' guards every key with that prefix", guard.Text, StringComparison.Ordinal);
     }
 
     [Theory]

@@ -56,7 +56,7 @@ public sealed class ClusterSurveyTests
 
         var answer = await node.GetAsync("/v1/cluster/nodes");
 
-        Assert.Equal("no answer within 1500 ms", Text(Nodes(answer)[1], "failure"));
+        Assert.Equal("no response within 1500 ms", Text(Nodes(answer)[1], "failure"));
         Assert.Equal("follower", Text(Nodes(answer)[0].GetProperty("view"), "role"));
     }
 
@@ -70,7 +70,7 @@ public sealed class ClusterSurveyTests
 
         var answer = await node.GetAsync("/v1/cluster/nodes");
 
-        Assert.Equal("node n1 of cluster 1122334455667788 answers at this address", Text(Nodes(answer)[1], "failure"));
+        Assert.Equal("node n1 of cluster 1122334455667788 responds at this address", Text(Nodes(answer)[1], "failure"));
     }
 
     [Fact]

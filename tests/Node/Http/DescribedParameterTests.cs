@@ -8,7 +8,7 @@ namespace RaftCluster.Tests.Node.Http;
 public sealed class DescribedParameterTests
 {
     /// <summary>Handlers look for these only to say why they refuse them.</summary>
-    private static readonly string[] _explained = ["conflicts is about the copies", "conflicts is of reads"];
+    private static readonly string[] _explained = ["conflicts is about the replicas", "conflicts is of reads"];
 
     [Fact, Long]
     public async Task Parameter_that_is_not_described_is_refused_as_unknown()

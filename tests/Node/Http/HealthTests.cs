@@ -81,9 +81,9 @@ public sealed class HealthTests
         Assert.Null(Store());
         await Eventually.HoldsAsync("the disk is tried", () => Volatile.Read(ref tries) > 0);
         time.Advance(Health.HangsAfter);
-        Assert.Equal("the disk has not answered for 3 s", Store());
+        Assert.Equal("the disk has not responded for 3 s", Store());
         time.Advance(Health.HangsAfter);
-        Assert.Equal("the disk has not answered for 6 s", Store());
+        Assert.Equal("the disk has not responded for 6 s", Store());
         Assert.Equal(1, tries);
 
         moves.Set();
@@ -140,10 +140,10 @@ public sealed class HealthTests
     }
 
     [Theory]
-    [InlineData(2, false, "the others have yet to fill this node's copy of 2 of the tables without a leader: see "
+    [InlineData(2, false, "the others have yet to fill this node's replica of 2 of the tables without a leader: see "
         + "'raftctl table copies TABLE'")]
-    [InlineData(2, true, "the others can't fill this node's copy of 2 of the tables without a leader, because its "
-        + "disk is low: give the disk more room")]
+    [InlineData(2, true, "the others can't fill this node's replica of 2 of the tables without a leader, because its "
+        + "disk is low: give the disk more space")]
     [InlineData(0, true, null)]
     public async Task A_copy_that_waits_for_room_names_the_disk(int incomplete, bool isLow, string? said)
     {
@@ -159,7 +159,7 @@ public sealed class HealthTests
 
     [Theory]
     [InlineData(false, "")]
-    [InlineData(true, ", and its disk has no room for it")]
+    [InlineData(true, ", and its disk has no space for it")]
     public async Task A_node_that_needs_a_snapshot_is_not_ready_until_it_catches_up(bool lacksRoom, string why)
     {
         await using var node = await TestNode.LeaderAsync();

@@ -199,7 +199,7 @@ public sealed class LockTests
         var stale = Text(await node.PutAsync("jobs/1", "v", $"Raft-Fence: a%2Fb;{Number(held, "fence")}"), "detail")!;
 
         Assert.StartsWith("what it writes is guarded by the lock 'a/b', which is held with fence 1", whileHeld, StringComparison.Ordinal);
-        Assert.StartsWith("what it writes is guarded by the lock 'a/b', which nobody holds", whileFree, StringComparison.Ordinal);
+        Assert.StartsWith("what it writes is guarded by the lock 'a/b', which is not held", whileFree, StringComparison.Ordinal);
         Assert.StartsWith("nobody holds the lock 'a/b'", stale, StringComparison.Ordinal);
         const string Way = "DELETE /v1/locks/a%2Fb?force=true&guard=drop";
         Assert.Contains(Way, whileFree, StringComparison.Ordinal);

@@ -74,7 +74,7 @@ public sealed class CopyBackupTests : IDisposable
         await Task.WhenAll(
             Enumerable.Range(0, 5).Select(key => copies[1].PutAsync($"{key}", new string('1', 600_000))));
         var refused = await Assert.ThrowsAsync<IOException>(copies[3].BackUpAsync);
-        Assert.Contains("has no room", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("has no space", refused.Message, StringComparison.Ordinal);
 
         var rows = await copies[3].Node.GatherAsync(isLocal: false, Cancellation);
         var pages = await rows!.ReadAsync(Cancellation).Select(page => page.Length).ToListAsync(Cancellation);

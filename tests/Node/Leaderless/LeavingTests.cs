@@ -10,7 +10,7 @@ public sealed class LeavingTests
 
     [Theory, Long]
     [InlineData(true, "the disk of n3 is low")]
-    [InlineData(false, "n3 does not answer")]
+    [InlineData(false, "n3 does not respond")]
     public async Task Removal_that_waits_names_the_member_that_takes_no_rows(bool isLow, string cause)
     {
         await using var cluster = await TestPlacement.StartAsync(4, 4);
@@ -37,7 +37,7 @@ public sealed class LeavingTests
 
         var wait = await cluster[1].Node.PrepareLeavingAsync("n4", isAlive: true, Token);
 
-        Assert.Equal("n4 does not answer", wait!.Why);
+        Assert.Equal("n4 does not respond", wait!.Why);
         Assert.False(cluster[1].Node.IsLeaving("n4"));
     }
 

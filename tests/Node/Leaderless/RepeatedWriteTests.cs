@@ -121,7 +121,7 @@ public sealed class RepeatedWriteTests
         Assert.False(HasWarned(copies[2]));
 
         static bool HasWarned(TestHolder node) =>
-            node.Logged.Lines.Any(line => line.Contains("n1 can't be told of the repeat", StringComparison.Ordinal));
+            node.Logged.Lines.Any(line => line.Contains("n1 can't be notified of the retry", StringComparison.Ordinal));
     }
 
     [Fact]
@@ -223,7 +223,7 @@ public sealed class RepeatedWriteTests
     }
 
     private static bool HasWarnedOfAge(TestHolder node) =>
-        node.Logged.Lines.Exists(line => line.Contains("its stated age", StringComparison.Ordinal));
+        node.Logged.Lines.Exists(line => line.Contains("its specified age", StringComparison.Ordinal));
 
     /// <summary>Has the replicas' memory of attempts reach back further than any repeat waits.</summary>
     private static void PassHorizon(TestCopies copies) =>

@@ -55,7 +55,7 @@ public sealed class VoterChangeTests
         await using var copies = TestCopies.Start(4);
         copies.Nodes.ToList().ForEach(node => node.RefuseRepairs());
         copies.SetVoters([1, 2, 3]);
-        Assert.StartsWith("too few copies", await copies[1].Node.PrepareVoteChangeAsync("n3", isAlive: false, TestContext.Current.CancellationToken), StringComparison.Ordinal);
+        Assert.StartsWith("too few replicas", await copies[1].Node.PrepareVoteChangeAsync("n3", isAlive: false, TestContext.Current.CancellationToken), StringComparison.Ordinal);
         copies[1].Arriving = copies[2].Arriving = null;
         await copies[1].PrepareAsync("n3", isAlive: false);
     }

@@ -194,7 +194,7 @@ public sealed class LogToolTests : IDisposable
         var (code, lines, _) = Run("verify", Data);
         Assert.Equal((ExitCode.Ok, "sound"), (code, lines[^1]));
         Assert.Contains("segments  1", lines);
-        Assert.Contains("void      1, of before the log began anew behind a snapshot: the next start removes them", lines);
+        Assert.Contains("void      1, of before the log was reset behind a snapshot: the next start removes them", lines);
         Assert.Contains("entries   none after entry 40 of term 2", lines);
 
         await using (var log = SegmentedLog.Open(LogFolderPath, _options, (_, message) => Assert.Fail(message)))
@@ -212,7 +212,7 @@ public sealed class LogToolTests : IDisposable
         Assert.Equal(["void", "segment", "entry", "mark"], dumped);
         Assert.Contains(
             Run("dump", Data).Lines,
-            line => line.EndsWith("void: the log begins anew in 0000000000000002.log, and the next start removes this segment", StringComparison.Ordinal));
+            line => line.EndsWith("void: the log is reset in 0000000000000002.log, and the next start removes this segment", StringComparison.Ordinal));
     }
 
     [Fact]

@@ -50,7 +50,7 @@ public sealed class BackupCommandTests : IAsyncLifetime
         var (code, output, error) = await RunAsync("verify", Full, First, Second, "--scratch", _folder.Path);
         Assert.Equal((ExitCode.Ok, ""), (code, error));
         Assert.Contains("rows       kv 1, users 1; 3 versions in history", output, StringComparison.Ordinal);
-        Assert.Contains("sound: every row was read, and the state hash is the one stated", output, StringComparison.Ordinal);
+        Assert.Contains("sound: every row was read, and the state hash is the one specified", output, StringComparison.Ordinal);
         Assert.DoesNotContain(Directory.EnumerateDirectories(_folder.Path), folder => folder.Contains("raftcluster-verify", StringComparison.Ordinal));
 
         Assert.Equal(ExitCode.Ok, (await RunAsync("verify", Second)).Code);
@@ -131,7 +131,7 @@ public sealed class BackupCommandTests : IAsyncLifetime
     [Fact]
     public async Task Conflicting_backup_arguments_are_refused_by_name()
     {
-        await IsRefusedAsync("is an increment since revision 2: name the full backup it goes on first", First);
+        await IsRefusedAsync("is an increment since revision 2: name the full backup it builds on first", First);
         await IsRefusedAsync("revisions 3 to 4 are missing", Full, Second);
         await IsRefusedAsync("name them in their order", Full, First, Second, First);
         await IsRefusedAsync("only the first file may be one", Full, Full);
@@ -152,13 +152,13 @@ public sealed class BackupCommandTests : IAsyncLifetime
     [Theory]
     [InlineData("backup needs verify or restore")]
     [InlineData("backup verify needs the file of a backup", "verify")]
-    [InlineData("--to-revision 'x' is no revision", "restore", "f", "--data", "d", "--node", "n", "--to-revision", "x")]
+    [InlineData("--to-revision 'x' is not a revision", "restore", "f", "--data", "d", "--node", "n", "--to-revision", "x")]
     [InlineData("--data is missing", "restore", "f", "--node", "n")]
     [InlineData("--node is missing or no name", "restore", "f", "--data", "d")]
     [InlineData("--http 'ftp://a' is no http://HOST:PORT", "restore", "f", "--data", "d", "--node", "n", "--http", "ftp://a")]
     [InlineData("--peer 'x' is no HOST:PORT", "restore", "f", "--data", "d", "--node", "n", "--peer", "x")]
-    [InlineData("--qick is no option here; did you mean --quick?", "verify", "f", "--qick")]
-    [InlineData("--data is stated twice", "restore", "f", "--data", "d", "--data", "d")]
+    [InlineData("--qick is not an option here; did you mean --quick?", "verify", "f", "--qick")]
+    [InlineData("--data is specified twice", "restore", "f", "--data", "d", "--data", "d")]
     [InlineData("--data needs a value", "restore", "f", "--data")]
     public async Task A_wrong_command_line_is_told(string expected, params string[] words)
     {
@@ -173,7 +173,7 @@ public sealed class BackupCommandTests : IAsyncLifetime
         Assert.Equal(ExitCode.DataFolder, (await RunAsync("verify", _folder.Sub("absent"))).Code);
         var (code, _, error) = await RunAsync("verify", Path.Combine(_folder.Path, "copy", "CURRENT"));
         Assert.Equal(ExitCode.Corrupt, code);
-        Assert.Contains("is no backup: it does not begin like one", error, StringComparison.Ordinal);
+        Assert.Contains("is not a backup: its header is wrong", error, StringComparison.Ordinal);
     }
 
     private async Task IsRefusedAsync(string expected, params string[] words)

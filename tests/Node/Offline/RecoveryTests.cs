@@ -115,7 +115,7 @@ public sealed class RecoveryTests : IDisposable
     [InlineData("--data is missing")]
     [InlineData("--data names a folder twice", "--data", "a,./a")]
     [InlineData("'b' belongs to no option", "--data", "a", "b")]
-    [InlineData("--i-accept-dataloss is no option here; did you mean --i-accept-data-loss?", "--data", "a", "--i-accept-dataloss")]
+    [InlineData("--i-accept-dataloss is not an option here; did you mean --i-accept-data-loss?", "--data", "a", "--i-accept-dataloss")]
     public async Task A_wrong_command_line_is_told(string expected, params string[] words)
     {
         var (code, _, error) = await RunAsync(words);

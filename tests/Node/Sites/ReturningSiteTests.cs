@@ -135,7 +135,7 @@ public sealed class ReturningSiteTests
         await us.SeesAsync("stays", """{"n":11}""");
 
         var warning = Assert.Single(await us.WarningsAsync());
-        Assert.StartsWith("the site us was set back", warning, StringComparison.Ordinal);
+        Assert.StartsWith("the site us was rolled back", warning, StringComparison.Ordinal);
         Assert.Equal(0, await RunAsync(us, "site name us"));
         Assert.Empty(await us.WarningsAsync());
     }

@@ -124,7 +124,7 @@ public sealed class SuccessorTests
         await ap.WriteAsync("DELETE", "/v1/sites/eu");
         var (first, second) = meetsOldFirst ? (ap, us) : (us, ap);
         await LinkAsync(eu, first);
-        await SaysAsync(eu, first, $"first hears {OwnOf(second).Name}");
+        await SaysAsync(eu, first, $"first synchronizes with {OwnOf(second).Name}");
 
         await LinkAsync(eu, second);
         await SaysAsync(eu, first, "joins neither");

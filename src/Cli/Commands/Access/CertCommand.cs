@@ -65,7 +65,7 @@ internal static class CertCommand
         var days = Days(365);
         var command = new Command(
             "client",
-            "Makes a client's certificate and its key, signed by the CA of the folder. Nodes with --tls-client-ca take it for the token of that name.") { name, folder, days };
+            "Makes a client's certificate and its key, signed by the CA of the folder. Nodes with --tls-client-ca accept it as the token of that name.") { name, folder, days };
         command.SetAction(CommandContext.Action(terminal, globals, async context =>
         {
             var made = CertificateFiles.MakeClient(

@@ -73,7 +73,7 @@ internal static class CertificateFiles
             || !name.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.' or ':' or '@'))
         {
             throw new ArgumentException(
-                $"'{name}' is no name of a token: 1 to 64 letters, digits, '-', '_', '.', ':' or '@'.");
+                $"'{name}' is not a valid token name: 1 to 64 letters, digits, '-', '_', '.', ':' or '@'.");
         }
 
         using var authority = ReadAuthority(folder);

@@ -28,7 +28,7 @@ internal static class TokenCommand
         };
         var on = new Option<string[]>("--on")
         {
-            Description = "Limits a token that may read or write to a table, as orders, or to keys that begin so, as kv/app/; $locks/app/ for locks. May be repeated.",
+            Description = "Limits a read or write token to a table, such as orders, or to a key prefix, such as kv/app/; $locks/app/ for locks. May be repeated.",
             HelpName = "rows",
             Arity = ArgumentArity.OneOrMore,
         };
@@ -129,7 +129,7 @@ internal static class TokenCommand
     private static Command Revoke(Terminal terminal, GlobalOptions globals)
     {
         var name = Name();
-        var command = new Command("revoke", "Revokes a token. From then on nodes refuse it.") { name };
+        var command = new Command("revoke", "Revokes a token. From then on nodes reject it.") { name };
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
             var called = context.Parsed.GetRequiredValue(name);

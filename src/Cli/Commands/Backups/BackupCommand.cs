@@ -24,7 +24,7 @@ internal static class BackupCommand
         var quick = new Option<bool>("--quick") { Description = "Checks the checksums alone, and does not put the rows together." };
         var scratch = new Option<string?>("--scratch")
         {
-            Description = "The folder for the restored rows, which need as much room as the backup. Default: the system's temporary folder.",
+            Description = "The folder for the restored rows, which need as much space as the backup. Default: the system's temporary folder.",
             HelpName = "folder",
         };
         var command = new Command("verify", "Checks every byte of a backup, reads every row in it, and compares the state hash.")
@@ -69,7 +69,7 @@ internal static class BackupCommand
         var command = new Command(
             "restore",
             "Makes the data folder of the first node of a new cluster; other nodes join it.\n\n"
-            + "The new cluster has an id of its own and the next epoch: session tokens and feed cursors of the old one are refused.")
+            + "The new cluster has an id of its own and the next epoch: session tokens and feed cursors of the old one are rejected.")
         {
             files, data, node, http, peer, cluster, revision, raise.Raise, raise.Keep, later,
         };

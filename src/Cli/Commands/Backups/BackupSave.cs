@@ -32,7 +32,7 @@ internal sealed class BackupSave
 
     private readonly Option<bool> _local = new("--local")
     {
-        Description = "Takes the node's own copy, which may lack acknowledged writes. For a cluster without a leader.",
+        Description = "Backs up the node's local replica, which may lack acknowledged writes. For a cluster without a leader.",
     };
 
     private readonly Option<bool> _force = new("--force") { Description = "Overwrites an existing file." };
@@ -72,7 +72,7 @@ internal sealed class BackupSave
         var named = context.Parsed.GetValue(_node);
         if (nodes.Count == 0 && named is null)
         {
-            return context.Fail(ExitCodes.Unavailable, "unreachable", "no member answers", "'raftctl status' shows them.");
+            return context.Fail(ExitCodes.Unavailable, "unreachable", "no member responds", "'raftctl status' shows them.");
         }
 
         if (nodes.Count == 0)
@@ -101,15 +101,15 @@ internal sealed class BackupSave
         {
             return context.Fail(
                 ExitCodes.Unavailable, "unreachable", late.Message,
-                "A node that is slow to begin needs a longer --timeout; 'raftctl status' shows how the nodes are.");
+                "A node that is slow to start needs a longer --timeout; 'raftctl status' shows how the nodes are.");
         }
         catch (ReaderLeftException)
         {
-            return context.Fail(ExitCodes.Local, "unread", "nobody took the whole backup from standard output", "Throw away what was written.");
+            return context.Fail(ExitCodes.Local, "unread", "standard output was closed before the backup was complete", "Discard what was written.");
         }
         catch (InvalidDataException broken)
         {
-            return context.Fail(ExitCodes.Unavailable, "broken-backup", $"what came is no good: {broken.Message}", "Nothing was kept; try again.");
+            return context.Fail(ExitCodes.Unavailable, "broken-backup", $"the received backup is invalid: {broken.Message}", "Nothing was saved; try again.");
         }
     }
 
@@ -135,7 +135,7 @@ internal sealed class BackupSave
         await context.Terminal.OutBytes.FlushAsync(context.Cancellation);
         if (Mismatch(saved.Info, goesOn) is { } mismatch)
         {
-            return context.Fail(ExitCodes.Refused, "other-history", mismatch, "Throw away what was written.");
+            return context.Fail(ExitCodes.Refused, "other-history", mismatch, "Discard what was written.");
         }
 
         await context.Terminal.Error.WriteLineAsync(context.Json ? JsonOf("-", saved) : TextOf("standard output", saved));
@@ -185,7 +185,7 @@ internal sealed class BackupSave
         var silent = statuses.Length == 0 || named is not null ? [] : views.Where(view => view.Status is null && view.Id is not null).ToArray();
         foreach (var view in silent)
         {
-            await context.Terminal.Error.WriteLineAsync($"raftctl: {view.Id} {(view.IsStranger ? "is of another cluster" : "does not answer")}, and is passed over");
+            await context.Terminal.Error.WriteLineAsync($"raftctl: {view.Id} {(view.IsStranger ? "is of another cluster" : "does not respond")}, and is passed over");
         }
 
         return
@@ -229,7 +229,7 @@ internal sealed class BackupSave
     private static string? Mismatch(BackupInfo made, BackupInfo? goesOn) =>
         goesOn is null || (goesOn.ClusterId == made.ClusterId && goesOn.Epoch == made.Epoch)
             ? null
-            : $"the backup to go on is of cluster {goesOn.ClusterId}, epoch {goesOn.Epoch}, and this cluster is {made.ClusterId}, epoch {made.Epoch}";
+            : $"the base backup is from cluster {goesOn.ClusterId}, epoch {goesOn.Epoch}, and this cluster is {made.ClusterId}, epoch {made.Epoch}";
 
     private static string TextOf(string file, BackupResult saved)
     {

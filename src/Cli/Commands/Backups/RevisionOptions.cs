@@ -8,7 +8,7 @@ internal sealed class RevisionOptions
     internal Option<bool> Raise { get; } = new("--raise-revision")
     {
         Description =
-            "Goes on above all revisions of the old cluster, and drops the history. Default: when etcd's clients have "
+            "Continues above all revisions of the old cluster, and drops the history. Default: when etcd's clients have "
             + "used the cluster.",
     };
 

@@ -37,8 +37,8 @@ internal static class ConflictCommand
     private static Command List(Terminal terminal, GlobalOptions globals)
     {
         var table = new Argument<string>("table") { Description = "The table." };
-        var open = new Option<bool>("--open") { Description = "Only rows for which somebody must choose, and none whose versions lost." };
-        var prefix = new Option<string?>("--prefix") { Description = "Only rows whose keys begin so." };
+        var open = new Option<bool>("--open") { Description = "Only rows with an open conflict, not those with only losing versions." };
+        var prefix = new Option<string?>("--prefix") { Description = "Only rows with this key prefix." };
         var command = new Command(
             "list",
             "Lists the conflicts of a table: a line for each version, with the row's key, the version's id, state, time and value.\n"
@@ -110,7 +110,7 @@ internal static class ConflictCommand
         {
             if ((result.Given(take) is null ? 0 : 1) + (result.Given(value) is null ? 0 : 1) + (result.Given(remove) ? 1 : 0) != 1)
             {
-                result.AddError("Say what the row becomes: --take, or --value, or --delete.");
+                result.AddError("Specify the row's new value: --take, or --value, or --delete.");
             }
         });
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>

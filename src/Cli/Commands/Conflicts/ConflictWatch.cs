@@ -17,23 +17,23 @@ internal static class ConflictWatch
         };
         var every = new Option<TimeSpan>("--every")
         {
-            Description = "How often to look.",
+            Description = "The polling interval.",
             HelpName = "time",
             CustomParser = Durations.Parse,
             DefaultValueFactory = _ => TimeSpan.FromSeconds(1),
         };
         var prefix = new Option<string?>("--prefix")
         {
-            Description = "Only rows whose keys begin so. The lock is then 'conflicts/TABLE/PREFIX'.",
+            Description = "Only rows with this key prefix. The lock is then 'conflicts/TABLE/PREFIX'.",
         };
-        var once = new Option<bool>("--once") { Description = "Looks once, and ends." };
+        var once = new Option<bool>("--once") { Description = "Checks once and exits." };
         var command = new Command(
             "watch",
             "Prints each open conflict of a table once, as 'conflict list' does, until interrupted.\n\n"
             + "  raftctl conflict watch orders --exec ./decide\n\n"
             + "The command gets the row on standard input, as 'conflict list --json' prints it, and its address in RAFT_TABLE and RAFT_KEY.\n"
             + "It prints what the row becomes: a JSON object, or null to remove it. If it prints nothing, or fails, the conflict stays open\n"
-            + "until the row changes. Of several that watch a table, one decides at a time, and the next goes on when it ends.")
+            + "until the row changes. If several processes watch a table, one decides at a time, and the next takes over when it exits.")
         { table, prefix, exec, every, once };
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
@@ -73,7 +73,7 @@ internal static class ConflictWatch
         }
         catch (OperationCanceledException) when (held.Lost.IsCancellationRequested && !context.Cancellation.IsCancellationRequested)
         {
-            return context.Fail(ExitCodes.LockLost, "lock-lost", $"the lock '{held.Name}' was lost: another may decide now");
+            return context.Fail(ExitCodes.LockLost, "lock-lost", $"the lock '{held.Name}' was lost: another process may decide now");
         }
     }
 

@@ -13,24 +13,24 @@ internal static class ImportCommand
         var file = new Argument<string?>("file") { Description = "The file; '-' for standard input.", Arity = ArgumentArity.ZeroOrOne };
         var etcd = new EtcdOptions();
         var table = new Option<string?>("--table") { Description = "The table to write to; it must exist. Default: kv.", HelpName = "name" };
-        var prefix = new Option<string?>("--prefix") { Description = "Only rows whose key begins so.", HelpName = "prefix" };
+        var prefix = new Option<string?>("--prefix") { Description = "Only rows with this key prefix.", HelpName = "prefix" };
         var to = new Option<string?>("--to") { Description = "Replaces the prefix of the keys; with --prefix.", HelpName = "prefix" };
         var format = new Option<ImportFormat?>("--format")
         {
-            Description = "The program that wrote the file, if raftctl can't tell: raftctl (text), etcd (keys and values in base64) or consul (values in base64).",
+            Description = "The program that wrote the file, if raftctl can't detect it: raftctl (text), etcd (keys and values in base64) or consul (values in base64).",
             HelpName = "name",
         };
         var keep = new Option<bool>("--keep-existing") { Description = "Does not overwrite existing rows." };
         var leased = new Option<bool>(
             "--with-leased")
         { Description = "Writes all rows that had a lease, without one: from now on they stay." };
-        var skip = new Option<bool>("--skip-refused") { Description = "Names each row that can't be written, and goes on without it; ends with exit code 6 then." };
+        var skip = new Option<bool>("--skip-refused") { Description = "Names each row that can't be written, and continues without it; ends with exit code 6 then." };
         var command = new Command(
             "import",
             "Writes the rows of a file: as 'raftctl list --json' prints them, 'etcdctl get --prefix -w json', or 'consul kv export', also when\n"
             + "jq has taken a part of them.\n\n"
             + "A row that expires gets the time that it had left (ttlMs). A row with a lease is left out if the file "
-            + "does not tell that time.\n"
+            + "does not include that time.\n"
             + "A file is read to its end before anything is written, so that a\n"
             + "mistake in it changes nothing. Many rows are written at once. Of two rows with one key the later one counts. After a break, run it again.\n\n"
             + "With --from-etcd it copies a running etcd instead, with its leases, and follows its changes. It takes ETCDCTL_CACERT, ETCDCTL_CERT,\n"
@@ -42,7 +42,7 @@ internal static class ImportCommand
         {
             if (result.GetResult(to) is not null && result.GetResult(prefix) is null)
             {
-                result.AddError("--to goes with --prefix, whose place it takes.");
+                result.AddError("--to requires --prefix, which it replaces.");
             }
 
             if (etcd.FaultOf(result, file, [table, format, keep, leased]) is { } fault)

@@ -107,7 +107,7 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
         {
             if (ttl.ValueKind != JsonValueKind.Number || !ttl.TryGetDouble(out var left) || left is < 0 or > 1e14)
             {
-                return read with { Fault = "its ttlMs is no number of milliseconds" };
+                return read with { Fault = "its ttlMs is not a number of milliseconds" };
             }
 
             read = read with { TimeLeft = TimeSpan.FromMilliseconds(Math.Floor(left)) };

@@ -251,12 +251,12 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         RaftClusterException { Code: "quota-exceeded" } =>
             "Raise the quota first, with 'raftctl table create TABLE --or-change' and --max-rows or --max-bytes. Then "
             + "run it again.",
-        RaftClusterException { Code: "disk-full" } => "Make room on the disks first. Then run it again.",
+        RaftClusterException { Code: "disk-full" } => "Free some disk space first. Then run it again.",
         RaftClusterException { Code: "table-absent" } =>
             "Make the table first, with 'raftctl table create'. Then run it again.",
         RaftClusterException { Code: "unauthenticated" } => "Run it again with a token that the nodes know.",
         _ when failure is InvalidDataException || IsOwnFault(failure) =>
-            "--skip-refused names such rows, and goes on without them.",
+            "--skip-refused names such rows, and continues without them.",
         _ => "Run again, it writes them all.",
     };
 
@@ -298,7 +298,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             + (_expiring > 0 ? $", {_expiring} of them with the time that they had left" : "")
             + (_expired > 0 ? $", {_expired} had expired" : "")
             + (plan.KeepsExisting ? $", {_kept} were there already" : "")
-            + (_leased > 0 ? $", {_leased} with a lease left out (--with-leased takes them)" : "")
+            + (_leased > 0 ? $", {_leased} with a lease left out (--with-leased includes them)" : "")
             + (_refused > 0 ? $", {_refused} refused" : ""));
     }
 

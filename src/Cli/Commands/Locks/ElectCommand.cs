@@ -41,7 +41,7 @@ internal static class ElectCommand
     private static Command Leader(Terminal terminal, GlobalOptions globals)
     {
         var name = Name();
-        var command = new Command("leader", "Prints the leader's value; exit code 1 if nobody leads.") { name };
+        var command = new Command("leader", "Prints the leader's value; exit code 1 if there is no leader.") { name };
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
             var election = context.Parsed.GetRequiredValue(name);
@@ -60,7 +60,7 @@ internal static class ElectCommand
     private static Command Watch(Terminal terminal, GlobalOptions globals)
     {
         var name = Name();
-        var command = new Command("watch", "Prints the leader's value, and each change, until interrupted. An empty line means that nobody leads.") { name };
+        var command = new Command("watch", "Prints the leader's value, and each change, until interrupted. An empty line means that there is no leader.") { name };
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
             var election = context.Parsed.GetRequiredValue(name);

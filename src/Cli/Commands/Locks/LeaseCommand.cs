@@ -9,7 +9,7 @@ internal static class LeaseCommand
 {
     internal static Command Create(Terminal terminal, GlobalOptions globals) => new(
         "lease",
-        "Grants, lists, shows, keeps alive and revokes leases. A lease that runs out takes its rows with it.\n\n"
+        "Grants, lists, shows, keeps alive and revokes leases. When a lease expires, its rows are deleted.\n\n"
         + "  id=$(raftctl lease grant 30s); raftctl put services/web/1 10.0.0.7:80 --lease $id")
     {
         Grant(terminal, globals),
@@ -26,7 +26,7 @@ internal static class LeaseCommand
             Description = "How long the lease lasts after its last renewal, as 30s.",
             CustomParser = Durations.Parse,
         };
-        var owner = new Option<string?>("--owner") { Description = "The owner's name, for people.", HelpName = "name" };
+        var owner = new Option<string?>("--owner") { Description = "The owner's name, for display.", HelpName = "name" };
         var command = new Command("grant", "Grants a lease and prints its id.") { ttl, owner };
         var write = new WriteOptionsOf(command, conditions: false);
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
@@ -183,7 +183,7 @@ internal static class LeaseCommand
             var text = result.Tokens[0].Value;
             if (!long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var id) || id < 1)
             {
-                result.AddError($"'{text}' is no lease's id, which is a number from 1.");
+                result.AddError($"'{text}' is not a lease id, which is a number from 1.");
             }
 
             return id;

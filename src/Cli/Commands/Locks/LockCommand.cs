@@ -30,10 +30,10 @@ internal static class LockCommand
             + "  raftctl lock jobs/nightly --wait 1m -- ./nightly.sh\n\n"
             + "The command gets RAFT_LOCK (the name), RAFT_FENCE (name;N) and RAFT_ENDPOINTS in its environment, and writes of raftctl\n"
             + "in there carry the fence by themselves. raftctl passes signals on to it. If the lock is lost (the cluster could\n"
-            + "not be reached for --ttl, or somebody released it) the command is stopped: SIGTERM, then SIGKILL after --grace.\n"
+            + "not be reached for --ttl, or another client released it) the command is stopped: SIGTERM, then SIGKILL after --grace.\n"
             + "Everything that the command started is stopped with it, also by SIGINT, SIGTERM and SIGQUIT, and when\n"
             + "raftctl is killed. Only a process that has left its parent and dropped RAFT_HOLD is not found.\n\n"
-            + "Exit codes of its own: 75 another owner holds the lock and the wait is over, 76 the lock was lost, 127 the command can't be started.",
+            + "Additional exit codes: 75 another owner holds the lock and the wait timed out, 76 the lock was lost, 127 the command can't be started.",
             "raftctl lock NAME -- COMMAND")
         {
             name, guard, table,
@@ -75,7 +75,7 @@ internal static class LockCommand
         var name = new Argument<string?>("name") { Description = "The lock's name. Default: all that are held, or guard rows.", Arity = ArgumentArity.ZeroOrOne };
         var command = new Command(
             "status",
-            "Shows the holder of a lock and its queue; exit code 1 if nobody holds it.\n\n"
+            "Shows the holder of a lock and its queue; exit code 1 if it is not held.\n\n"
             + "Without a name, as 'raftctl lock list', it lists the locks: a line each with name, fence, owner, since when, and how many\n"
             + "wait; NDJSON with --json.")
         { name };
@@ -140,9 +140,9 @@ internal static class LockCommand
         var name = new Argument<string>("name") { Description = "The lock's name." };
         var owner = new Option<string?>("--owner") { Description = "Releases this owner's hold, or ends its wait.", HelpName = "name" };
         var fence = new Option<long?>("--fence") { Description = "Releases the lock only if this is the fence of its holder.", HelpName = "number" };
-        var force = new Option<bool>("--force") { Description = "Releases the lock, whoever holds it." };
+        var force = new Option<bool>("--force") { Description = "Releases the lock, regardless of its holder." };
         var drop = new Option<bool>("--drop-guard") { Description = "Also lets everybody write the rows that the lock guards." };
-        var command = new Command("release", "Releases a lock. The next in the queue gets it. Exit code 1 if nobody held it so.")
+        var command = new Command("release", "Releases a lock. The next in the queue gets it. Exit code 1 if it was not held as specified.")
         {
             name, owner, fence, force, drop,
         };

@@ -22,7 +22,7 @@ internal sealed class RunningCommand(string name, string description, string for
                 // A subcommand has its own words, and none before its name. Otherwise the first one is the name.
                 var words = found == parsed.CommandResult ? found.Tokens.Count - 1 : found.Tokens.Count;
                 var behind = found == parsed.CommandResult ? Behind(parsed.Tokens) : 0;
-                return words > behind ? $"The command to run goes behind '--': {running.Form}" : null;
+                return words > behind ? $"The command to run goes after '--': {running.Form}" : null;
             }
         }
 

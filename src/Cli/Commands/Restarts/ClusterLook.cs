@@ -20,7 +20,7 @@ internal sealed record MemberLook(ListedMember Listed, ClusterStatus? Status)
     {
         null => $"{Id} can't be reached",
         { Rebuilding: { } lost } => $"{Id} is being rebuilt: {lost}",
-        { IncompleteCopies: > 0 } => $"the others have yet to fill {Id}'s copy of the tables without a leader",
+        { IncompleteCopies: > 0 } => $"the others have yet to fill {Id}'s replica of the tables without a leader",
         { Leader: null } => $"{Id} knows no leader",
         { LeaderUnreachable: { } why } => $"{Id} is not ready: {why}",
         _ when Listed.Lag is not <= Reach => $"{Id} is {Listed.Lag?.ToString(System.Globalization.CultureInfo.InvariantCulture) ?? "?"} entries behind",
@@ -52,7 +52,7 @@ internal sealed record ClusterLook(ImmutableArray<MemberLook> Members, string? L
         return Leader is null ? "nobody leads"
             : left < needed ? $"{needed} of the {Voters} voters are needed to commit anything, and without {id} only {left} would be left"
             : Members.FirstOrDefault(member => member.Status is { Drained: true }) is { } drained
-                ? $"{drained.Id} is drained, and could not lead: 'raftctl node undrain {drained.Id}' when its maintenance is over"
+                ? $"{drained.Id} is drained, and could not lead: 'raftctl node undrain {drained.Id}' when its maintenance has ended"
             : Members.Select(member => member.Trouble).FirstOrDefault(trouble => trouble is not null);
     }
 

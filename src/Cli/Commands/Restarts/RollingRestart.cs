@@ -41,7 +41,7 @@ internal sealed class RollingRestart(
         {
             // For programs standard output is JSON alone.
             await (context.Json ? context.Terminal.Error : context.Terminal.Out).WriteLineAsync($"would restart {string.Join(", then ", Order(look))}");
-            return context.Fail(ExitCodes.Usage, "not-begun", "nothing was done", "Add --yes to begin.");
+            return context.Fail(ExitCodes.Usage, "not-begun", "nothing was done", "Add --yes to start.");
         }
 
         try
@@ -73,7 +73,7 @@ internal sealed class RollingRestart(
 
     private string Resumption() => _done.Count == 0
         ? "No node was restarted."
-        : $"The same command with --skip {string.Join(',', _done)} goes on from here.";
+        : $"The same command with --skip {string.Join(',', _done)} continues from here.";
 
     private async Task RestartAsync(string id)
     {
@@ -253,7 +253,7 @@ internal sealed class RollingRestart(
                 throw new RestartStoppedException(
                     ExitCodes.Unavailable,
                     $"{id} is not back within {Durations.Short(within)}: {trouble}",
-                    $"{id} is left drained: when it is well, 'raftctl node undrain {id}', and add it to --skip. ");
+                    $"{id} is left drained: when it is healthy, 'raftctl node undrain {id}', and add it to --skip. ");
             }
 
             await PauseAsync();

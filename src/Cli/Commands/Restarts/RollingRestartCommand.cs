@@ -10,7 +10,7 @@ internal static class RollingRestartCommand
         var exec = new Option<string?>("--exec")
         {
             Description = "How a node is restarted: a command for the shell, with {node}, {host} and {pid}. "
-                + "Without it, restart each node when told to.",
+                + "Without it, restart each node when prompted.",
             HelpName = "command",
         };
         var within = new Option<TimeSpan>("--within")
@@ -22,17 +22,17 @@ internal static class RollingRestartCommand
         };
         var skip = new Option<string[]>("--skip")
         {
-            Description = "Nodes not to restart, as n1,n2: those that are done, when you go on after a stop.",
+            Description = "Nodes not to restart, as n1,n2: those that are done, when you resume after a stop.",
             HelpName = "nodes",
             CustomParser = static result => [.. result.Tokens
                 .SelectMany(token => token.Value.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries))],
             DefaultValueFactory = _ => [],
         };
-        var yes = new Option<bool>("--yes") { Description = "Begins. Without it, raftctl shows the order and does nothing." };
+        var yes = new Option<bool>("--yes") { Description = "Starts the restart. Without it, raftctl shows the order and does nothing." };
         var command = new Command(
             "rolling-restart",
             "Restarts the nodes one after the other, the leader last. It drains each node, restarts it, and waits until it is back.\n"
-            + "It stops at the first trouble. docs/operate/upgrade.md has the whole procedure.")
+            + "It stops at the first error. docs/operate/upgrade.md has the whole procedure.")
         { exec, within, skip, yes };
         command.SetAction(CommandContext.ClientAction(terminal, globals, (context, client) => new RollingRestart(
             context,

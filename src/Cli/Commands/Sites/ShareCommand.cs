@@ -17,7 +17,7 @@ internal static class ShareCommand
         };
         var homes = new Option<string[]>("--home")
         {
-            Description = "With --conflicts home: the site that writes all rows, or those whose keys begin so: eu/=eu. May be repeated.",
+            Description = "With --conflicts home: the site that writes all rows, or those with this key prefix: eu/=eu. May be repeated.",
             HelpName = "[prefix=]site",
             AllowMultipleArgumentsPerToken = true,
         };
@@ -120,12 +120,12 @@ internal static class ShareCommand
     internal static Command Home(Terminal terminal, GlobalOptions globals)
     {
         var name = Table();
-        var home = new Argument<string>("home") { Description = "The site, or prefix=site for the rows whose keys begin so: eu/=us.", HelpName = "[prefix=]site" };
+        var home = new Argument<string>("home") { Description = "The site, or prefix=site for the rows with this key prefix: eu/=us.", HelpName = "[prefix=]site" };
         var force = new Option<bool>("--force") { Description = "Takes the rows from a site that is lost for good. Its later writes become conflicts." };
         var command = new Command(
             "home",
-            "Has another site write the rows of a shared table whose rows have one home each. Ask the site that writes them now.\n"
-            + "Until the new one has all that was written before, such writes are refused, and nothing is done.")
+            "Moves rows of a shared table to another home site. Run it at the site that writes them now.\n"
+            + "Until the new one has all that was written before, such writes are rejected, and nothing is done.")
         { name, home, force };
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {

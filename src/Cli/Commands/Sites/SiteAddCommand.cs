@@ -71,7 +71,7 @@ internal static class SiteAddCommand
             Hint = failed.Code is "unauthenticated" or "forbidden"
                 ? $"--their-token-file names an administrator's token of {site}."
                 : Failure.OfMismatch(failed, $"URLs of {site}", "--their-ca")
-                    ?? $"See that the nodes of {site} run at the URLs that you stated.",
+                    ?? $"Check that the nodes of {site} run at the URLs that you specified.",
         };
     }
 

@@ -68,7 +68,7 @@ internal static class SiteCompareCommand
             : string.Create(
                 CultureInfo.InvariantCulture,
                 $"{name}: compared {here.Rows}, repaired {here.Repaired} here, {here.Left} still differ; its version "
-                + $"does not look for rows that it lacks");
+                + $"does not check for rows that it lacks");
         return string.Join('\n', [line, .. skipped.Select(table => $"{name}: not compared: {table}")]);
     }
 
@@ -84,7 +84,7 @@ internal static class SiteCompareCommand
 
     /// <summary>A site does not tell others why it waits. They see only that it takes nothing.</summary>
     internal static string WhyNotBegun(long backlog) => "it has not begun its part"
-        + (backlog > 0 ? $", and has yet to take {backlog} of this site's revisions" : "")
+        + (backlog > 0 ? $", and has yet to apply {backlog} of this site's revisions" : "")
         + ". Its disk may be low, or its link to this site may be down: 'raftctl site list' there says which";
 
     private static async Task<(string Line, int ExitCode)> CompareAsync(

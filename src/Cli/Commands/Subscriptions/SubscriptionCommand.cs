@@ -13,7 +13,7 @@ internal static class SubscriptionCommand
             SubscriptionCreateCommand.Create(terminal, globals),
             List(terminal, globals),
             Named(terminal, globals, new("show", "Shows a subscription's definition, state and lag."), ShowAsync),
-            Named(terminal, globals, new("pause", "Stops the deliveries. History is still held."), PauseAsync),
+            Named(terminal, globals, new("pause", "Stops the deliveries. History is still retained."), PauseAsync),
             Named(terminal, globals, new("resume", "Delivers again, and retries failed events now."), ResumeAsync),
             Replay(terminal, globals),
             Dead(terminal, globals),
@@ -81,11 +81,11 @@ internal static class SubscriptionCommand
     {
         var from = new Option<string?>("--from")
         {
-            Description = "Goes on at this revision: 0 for all rows first, now for the next change.",
+            Description = "Continues at this revision: 0 for all rows first, now for the next change.",
             HelpName = "revision",
         };
         var dead = new Option<bool>("--dead") { Description = "Delivers the dead letters again." };
-        var command = new Command("replay", "Delivers changes or dead letters again. A lost subscription goes on so.")
+        var command = new Command("replay", "Delivers changes or dead letters again. This also resumes a lost subscription.")
         {
             from, dead,
         };
@@ -115,7 +115,7 @@ internal static class SubscriptionCommand
                 0 => "all rows",
                 _ => $"revision {revision}",
             };
-            await terminal.Out.WriteLineAsync(context.Json ? moved.Json : $"{moved.Name} goes on with {place}");
+            await terminal.Out.WriteLineAsync(context.Json ? moved.Json : $"{moved.Name} continues with {place}");
             return ExitCodes.Ok;
         });
     }

@@ -29,7 +29,7 @@ internal static class SubscriptionCreateCommand
     private static readonly (string Option, string Value, string Member, Shape Shape, string Help)[] _options =
     [
         ("--table", "table", "table", Shape.Text, "Only rows of this table (default: kv and all with a leader)."),
-        ("--prefix", "prefix", "prefix", Shape.Text, "Only keys that begin so."),
+        ("--prefix", "prefix", "prefix", Shape.Text, "Only keys with this prefix."),
         ("--on", "list", "on", Shape.Words, "Only these changes: insert, update, delete, comma separated."),
         ("--where", "filter", "where", Shape.Texts, "Only rows that meet it, as status:eq:paid. May be repeated."),
         ("--changed", "columns", "changed", Shape.Words, "Only updates that change one of these columns."),
@@ -37,12 +37,12 @@ internal static class SubscriptionCreateCommand
         ("--order", "order", "order", Shape.Text, "key (default) keeps each key's events in order; total all events."),
         ("--by", "column", "by", Shape.Text, "Keeps the order by this column's value, and not by the row's key."),
         ("--origin", "origin", "origin", Shape.Text, "On shared tables: own (default), or any for all sites' writes."),
-        ("--hold", "time", "hold", Shape.Text, "How long history is held for it (default: 96h)."),
+        ("--hold", "time", "hold", Shape.Text, "How long history is retained for it (default: 96h)."),
         ("--claim-for", "time", "claimFor", Shape.Text, "How long a worker's claim lasts (default: 30s)."),
         ("--retries", "times", "retries", Shape.Words, "The pauses between attempts, as 1s,1m,1h."),
         ("--on-failure", "what", "onFailure", Shape.Text, "After the last attempt: dead (default), or stop the key."),
         ("--owner", "token", "owner", Shape.Text, "The token that may use it although it only reads (default: yours)."),
-        ("--url", "url", "push.url", Shape.Text, "Pushes the events to this webhook. Without it, workers take them."),
+        ("--url", "url", "push.url", Shape.Text, "Pushes the events to this webhook. Without it, workers pull them."),
         ("--header", "header", "push.headers", Shape.Headers,
             "A header of each push, as 'X-Shop: 7'. May be repeated."),
         ("--format", "format", "format", Shape.Text, "The format of pushes: json (default), cloudevents or debezium."),
@@ -60,11 +60,11 @@ internal static class SubscriptionCreateCommand
         };
         var change = new Option<bool>("--or-change")
         {
-            Description = "Changes a subscription that exists: the stated options, or with a definition all of it.",
+            Description = "Changes a subscription that exists: the specified options, or with a definition all of it.",
         };
         var command = new Command(
             "create",
-            "Makes a subscription. Prints a new webhook's signing secret, this once. It is safe to repeat.")
+            "Makes a subscription. Prints a new webhook's signing secret, this once. It is safe to retry.")
         {
             file, change,
         };
@@ -107,7 +107,7 @@ internal static class SubscriptionCreateCommand
                         ExitCodes.PreconditionFailed,
                         "precondition-failed",
                         $"subscription '{status.Name}' is there already, and differs in {string.Join(", ", changed)}",
-                        "Add --or-change to change it. That keeps what the options do not state.");
+                        "Add --or-change to change it. That keeps what the options do not specify.");
                 }
 
                 if (context.Parsed.GetValue(file) is null)
@@ -143,7 +143,7 @@ internal static class SubscriptionCreateCommand
         Shape.Text => JsonValue.Create(words[0]),
         Shape.Number when long.TryParse(words[0], NumberStyles.None, CultureInfo.InvariantCulture, out var number) =>
             JsonValue.Create(number),
-        Shape.Number => throw new ArgumentException($"{option} takes a whole number, not '{words[0]}'."),
+        Shape.Number => throw new ArgumentException($"{option} takes an integer, not '{words[0]}'."),
         Shape.Words => ListOf(words.SelectMany(static word =>
             word.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries))),
         Shape.Texts => ListOf(words),

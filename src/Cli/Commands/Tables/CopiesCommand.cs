@@ -51,10 +51,10 @@ internal static class CopiesCommand
         var name = Name();
         var acceptsLoss = new Option<bool>("--accept-loss")
         {
-            Description = "Declares the copies complete afterwards. Use it when a majority of the disks were lost: writes that only those had are gone.",
+            Description = "Declares the replicas complete afterwards. Use it when a majority of the disks were lost: writes that only those had are gone.",
         };
         var command = new Command(
-            "compare", "Compares a node's copy of a table without a leader with the others, and has each get what it lacks. Nodes do so themselves once an hour.")
+            "compare", "Compares a node's replica of a table without a leader with the others, and repairs the differences. Nodes do this automatically once an hour.")
         {
             name, acceptsLoss,
         };
@@ -111,7 +111,7 @@ internal static class CopiesCommand
         }
 
         await terminal.Error.WriteLineAsync(
-            $"The copies differ, {why}. 'raftctl table compare {table}' finds and repairs what a copy lacks.");
+            $"The replicas differ, {why}. 'raftctl table compare {table}' finds and repairs what a replica lacks.");
         return code;
     }
 
@@ -123,9 +123,9 @@ internal static class CopiesCommand
         ? string.Create(
             CultureInfo.InvariantCulture,
             $"{copy.Rows} rows, {copy.Deleted} removed{HashOf(copy)}"
-            + $"{(copy.Complete == false ? ", is being filled by the others" : "")}"
+            + $"{(copy.Complete == false ? ", is being filled by the other nodes" : "")}"
             + $"{(copy.Waiting > 0 ? $", {copy.Waiting} on their way" : "")}")
-        : string.Create(CultureInfo.InvariantCulture, $"does not answer{(copy.Waiting > 0 ? $", {copy.Waiting} rows wait for it" : "")}");
+        : string.Create(CultureInfo.InvariantCulture, $"does not respond{(copy.Waiting > 0 ? $", {copy.Waiting} rows wait for it" : "")}");
 
     /// <summary>The members of a placed table have different rows, so their hashes say nothing.</summary>
     private static string HashOf(TableCopy copy) => copy.Strays is null ? $", hash {copy.Hash}" : "";

@@ -28,7 +28,7 @@ internal sealed class LeaderlessTerms
                 result.AddError(
                     $"--leaderless takes w=COUNT, r=COUNT, sloppy and ttl=TIME, separated by commas, not '{part}'. "
                     + "COUNT may be all. n=COUNT and partitions=COUNT place the table on some of the members. "
-                    + "w=majority, r=majority, sloppy=false and ttl=never take them back.");
+                    + "w=majority, r=majority, sloppy=false and ttl=never restore the defaults.");
                 return null;
             }
 

@@ -16,7 +16,7 @@ internal static class PlacementCommand
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>
         new("placement", "Pauses and resumes the moves of partitions, in all placed tables.")
         {
-            Switch(terminal, globals, "pause", "Lets no more moves begin. Those that have begun still end.",
+            Switch(terminal, globals, "pause", "Starts no new moves. Running moves still finish.",
                 isPaused: true),
             Switch(terminal, globals, "resume", "Lets partitions move again, also after a recovery.", isPaused: false),
         };
@@ -27,7 +27,7 @@ internal static class PlacementCommand
         var wait = new Option<bool>("--wait")
         {
             Description =
-                "Waits until nothing is left to move. It gives up when moves are paused, or after a stated --timeout.",
+                "Waits until nothing is left to move. It fails when moves are paused, or after a specified --timeout.",
         };
         var command = new Command("placement", "Shows where the partitions of a placed table are.") { name, wait };
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>

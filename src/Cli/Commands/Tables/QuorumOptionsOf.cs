@@ -12,14 +12,14 @@ internal sealed class QuorumOptionsOf
 
     private readonly Option<bool> _sloppy = new("--sloppy")
     {
-        Description = "In a table without a leader: goes on with fewer copies when the others are out of reach.",
+        Description = "In a table without a leader: continues with fewer replicas when the others are unreachable.",
     };
 
     private readonly Option<string?> _resolve = new("--resolve")
     {
         Description =
             "In a table that records or merges conflicts: replaces what the read of this context showed. 'row get "
-            + "--json' tells it.",
+            + "--json' shows it.",
         HelpName = "context",
     };
 
@@ -27,7 +27,7 @@ internal sealed class QuorumOptionsOf
     {
         _copies = new Option<Quorum?>(writes ? "--w" : "--r")
         {
-            Description = $"In a table without a leader: how many {(writes ? "disks must have the write" : "copies must answer")}: a number, majority or all. Default: as the table says.",
+            Description = $"In a table without a leader: how many {(writes ? "disks must have the write" : "replicas must respond")}: a number, majority or all. Default: as the table says.",
             HelpName = "copies",
             CustomParser = Parse,
         };
@@ -55,7 +55,7 @@ internal sealed class QuorumOptionsOf
             : null;
         if (quorum is null)
         {
-            result.AddError($"'{text}' is no number of copies; write a number from 1, majority or all.");
+            result.AddError($"'{text}' is not a number of replicas; write a number from 1, majority or all.");
         }
 
         return quorum;

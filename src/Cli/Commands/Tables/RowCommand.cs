@@ -72,7 +72,7 @@ internal static class RowCommand
         var (table, key, value) = (TableName(), Key(), InputValue.Argument("json", "The row, a JSON object"));
         var ttl = RowChangeCommands.Ttl();
         var lease = new Option<long?>("--lease") { Description = "The row disappears with this lease.", HelpName = "id" };
-        var command = new Command("put", "Writes a row, whole.") { table, key, value, ttl, lease };
+        var command = new Command("put", "Writes a complete row.") { table, key, value, ttl, lease };
         var (write, quorum) = (new WriteOptionsOf(command), new QuorumOptionsOf(command, writes: true, replaces: true));
         command.Validators.Add(result =>
         {
@@ -99,7 +99,7 @@ internal static class RowCommand
     private static Command Patch(Terminal terminal, GlobalOptions globals)
     {
         var (table, key, value) = (TableName(), Key(), InputValue.Argument("json", "The changes, a JSON object"));
-        var command = new Command("patch", "Changes some columns of a row (RFC 7396): null takes a member away.") { table, key, value };
+        var command = new Command("patch", "Changes some columns of a row (RFC 7396): null removes a member.") { table, key, value };
         var (write, quorum) = (new WriteOptionsOf(command), new QuorumOptionsOf(command, writes: true));
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {

@@ -44,12 +44,12 @@ internal static class TableCommand
             Description = "How rows get their keys: given, or revision (the insert's revision, so that rows sort in that order).",
             HelpName = "source",
         };
-        var maxRows = Most("--max-rows", "The most rows that the table may hold; further ones are refused. 'none' removes the limit.", "count");
-        var maxBytes = Most("--max-bytes", "The most bytes of all keys and values together, as 64MiB. 'none' removes the limit.", "size", isSize: true);
+        var maxRows = Most("--max-rows", "The maximum number of rows that the table may hold; further ones are rejected. 'none' removes the limit.", "count");
+        var maxBytes = Most("--max-bytes", "The maximum number of bytes of all keys and values together, as 64MiB. 'none' removes the limit.", "size", isSize: true);
         var leaderless = new Option<LeaderlessTerms?>("--leaderless")
         {
             Description =
-                "Makes a table without a leader, which any node reads and writes, also while nobody leads: alone for "
+                "Makes a table without a leader, which any node reads and writes, also while there is no leader: alone for "
                 + "majorities, or 'w=1,r=1,sloppy,ttl=30m'. 'n=3' keeps each row on three of the members.",
             HelpName = "terms",
             CustomParser = LeaderlessTerms.Parse,
@@ -69,7 +69,7 @@ internal static class TableCommand
         };
         var change = new Option<bool>("--or-change")
         {
-            Description = "Changes an existing table: only the stated parts change. Nothing changes if existing rows do not fit.",
+            Description = "Changes an existing table: only the specified parts change. Nothing changes if existing rows do not fit.",
         };
         var command = new Command(
             "create",
@@ -77,8 +77,8 @@ internal static class TableCommand
             + "Types: string, number, boolean, object, array, any. A default is JSON or plain text. The leader replaces 'now' by the time of\n"
             + "the write, and 'uuid' by a new UUID.\n\n"
             + "  raftctl table create users -c name:string -c 'email:string?' -c logins:number=0 -c since:string=now\n\n"
-            + "With --or-change only the stated parts change: '--max-rows none --or-change' removes the quota and keeps the\n"
-            + "columns. --column must state all columns, and --definition the whole definition. You can safely repeat\n"
+            + "With --or-change only the specified parts change: '--max-rows none --or-change' removes the quota and keeps the\n"
+            + "columns. --column must list all columns, and --definition the whole definition. You can safely repeat\n"
             + "the command. kv always exists, and can only have a quota.")
         {
             name, columns, key, maxRows, maxBytes, leaderless, conflicts, definition, change,
@@ -89,7 +89,7 @@ internal static class TableCommand
             if (result.GetResult(definition) is not null && (result.GetResult(columns) ?? result.GetResult(key) ?? result.GetResult(maxRows) ?? result.GetResult(maxBytes)
                 ?? result.GetResult(leaderless) ?? result.GetResult(conflicts)) is not null)
             {
-                result.AddError("--definition says everything: --column, --key, --max-rows, --max-bytes, --leaderless and --conflicts have no place beside it.");
+                result.AddError("--definition is the complete definition: --column, --key, --max-rows, --max-bytes, --leaderless and --conflicts can't be combined with it.");
             }
         });
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
@@ -136,7 +136,7 @@ internal static class TableCommand
             if (changed is DefineResult.Defined && kept.Length > 0)
             {
                 await terminal.Error.WriteLineAsync(
-                    $"raftctl: the table keeps {string.Join(", ", kept)}. State both w and r to replace all quorums.");
+                    $"raftctl: the table keeps {string.Join(", ", kept)}. Specify both w and r to replace all quorums.");
             }
 
             return await ReportAsync(context, table, changed, "its definition is another");
@@ -186,7 +186,7 @@ internal static class TableCommand
 
             if (text != "none")
             {
-                result.AddError($"{name} is {(isSize ? Measures.SizeForm : "a whole number from 0")}, or none.");
+                result.AddError($"{name} is {(isSize ? Measures.SizeForm : "an integer from 0")}, or none.");
             }
 
             return new Limit(null);

@@ -54,7 +54,7 @@ internal sealed class Authenticator(
         if (shown.Name is not { } name)
         {
             return shown.Doubt is { } doubt
-                ? (null, new Problem(ProblemCode.Unauthenticated, $"a token is needed, or a certificate that stands for one: {doubt}", "Authorization"))
+                ? (null, new Problem(ProblemCode.Unauthenticated, $"a token is needed, or a certificate that maps to one: {doubt}", "Authorization"))
                 : await FindNewestAsync(shown.Authorization);
         }
 
@@ -127,7 +127,7 @@ internal sealed class Authenticator(
     {
         using var expiry = new CancellationTokenSource(_timeLimit, time);
         return await gate.ConfirmAsync(expiry.Token) == Passage.Open ? null : new Problem(
-            ProblemCode.NotCaughtUp, "this node does not know the token, and can't learn now whether it is new: no leader answers in time", "Authorization")
+            ProblemCode.NotCaughtUp, "this node does not know the token, and can't learn now whether it is new: no leader responds in time", "Authorization")
         {
             Retryable = true,
         };

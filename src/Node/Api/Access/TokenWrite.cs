@@ -33,7 +33,7 @@ internal sealed class TokenWrite(string name, TokenRow row, string? secret) : Pl
         return rows.Get(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), rows.Position.Revision) is { } held
             && TokenRow.Read(held.Value).On.Any(scope => scope.ToString() == text)
                 ? null
-                : Problem.Malformed(Places.Item("on", at), $"'{text}' ends in *, which would stand for itself: '{text.TrimEnd('*')}' is for every key that begins so");
+                : Problem.Malformed(Places.Item("on", at), $"'{text}' ends in *, which is not a wildcard: '{text.TrimEnd('*')}' is for every key with that prefix");
     }
 
     private static byte[] Encode(string name, TokenRow row)

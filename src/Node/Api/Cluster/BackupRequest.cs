@@ -85,7 +85,7 @@ internal static class BackupRequest
                 new Problem(
                     ProblemCode.Compacted,
                     $"revision {since} was compacted, so what happened since is not known; the oldest revision that an increment can "
-                        + $"go on is {oldest}: take a full backup",
+                        + $"build on is {oldest}: take a full backup",
                     Since)
                 { OldestRevision = oldest },
                 null),
@@ -98,7 +98,7 @@ internal static class BackupRequest
         var (node, options) = (request.Node, request.Options);
         if (node.Consensus.Leadership.IsRebuilding)
         {
-            return new Problem(ProblemCode.NotCaughtUp, "this node is being rebuilt from the others: it has no whole copy yet")
+            return new Problem(ProblemCode.NotCaughtUp, "this node is being rebuilt from the others: it has no complete replica yet")
             {
                 Retryable = true,
             };
@@ -110,10 +110,10 @@ internal static class BackupRequest
             Passage.Open => null,
             Passage.NoLeader => new Problem(
                 ProblemCode.NoLeader,
-                "no leader could be confirmed in time, so nobody knows whether this copy has all that was acknowledged; "
+                "no leader could be confirmed in time, so it is unknown whether this replica has all that was acknowledged; "
                     + "with Raft-Consistency: local it is backed up as it is")
             { Retryable = true },
-            _ => new Problem(ProblemCode.NotCaughtUp, "this copy did not become as fresh as asked in time") { Retryable = true },
+            _ => new Problem(ProblemCode.NotCaughtUp, "this replica did not become as fresh as requested in time") { Retryable = true },
         };
     }
 }

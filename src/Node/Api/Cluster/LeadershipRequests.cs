@@ -29,7 +29,7 @@ internal static class LeadershipRequests
         }
         catch (OperationCanceledException) when (deadline.IsOver)
         {
-            result = new Result.Refused(new Problem(ProblemCode.NoLeader, "no leader answered in time") { Retryable = true });
+            result = new Result.Refused(new Problem(ProblemCode.NoLeader, "no leader responded in time") { Retryable = true });
         }
 
         await request.AnswerAsync(result);
@@ -90,7 +90,7 @@ internal static class LeadershipRequests
             : member.Id == self ? await act(request.Node, deadline.Token)
             : !request.Options.IsForwarded && await request.ForwardAsync(member, body, deadline) == Forwarded.Answered
                 ? new Result.AnsweredElsewhere()
-            : new Result.Refused(ClusterRequests.NotChanged($"{member.Id} did not answer") with { Outcome = ProblemOutcome.Unknown, Retryable = true }));
+            : new Result.Refused(ClusterRequests.NotChanged($"{member.Id} did not respond") with { Outcome = ProblemOutcome.Unknown, Retryable = true }));
     }
 
     private static Result ResultOf(NodeServices node, LeadershipResult result) => result is LeadershipResult.Done done

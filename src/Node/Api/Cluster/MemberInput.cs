@@ -33,11 +33,11 @@ internal static class MemberInput
         }
         catch (JsonException broken)
         {
-            return Problem.Malformed("body", $"the body is no JSON: {broken.Message}");
+            return Problem.Malformed("body", $"the body is not JSON: {broken.Message}");
         }
         catch (InvalidOperationException)
         {
-            return Problem.Malformed("body", "the body is no JSON: a string is not UTF-8");
+            return Problem.Malformed("body", "the body is not JSON: a string is not UTF-8");
         }
     }
 
@@ -61,7 +61,7 @@ internal static class MemberInput
         Uri? url = null;
         PeerAddress? peer = null;
         var promotion = Promotion.Auto;
-        var problem = !NodeName.IsValid(fields["id"]) ? Problem.Malformed("id", $"the id '{fields["id"]}' is no name: {NodeName.Form}") : null;
+        var problem = !NodeName.IsValid(fields["id"]) ? Problem.Malformed("id", $"the id '{fields["id"]}' is not a valid name: {NodeName.Form}") : null;
         problem ??= ReadUrl(fields["url"], out url) ?? ReadPeer(fields["peer"], out peer) ?? ReadPromotion(fields, out promotion);
         problem ??= fields.GetValueOrDefault("role", "learner") == "learner"
             ? null
@@ -128,7 +128,7 @@ internal static class MemberInput
             if (!int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
                 || number > MemberPlace.MostWeight)
             {
-                return Problem.Malformed("weight", $"weight is a whole number from 0 to {MemberPlace.MostWeight}");
+                return Problem.Malformed("weight", $"weight is an integer from 0 to {MemberPlace.MostWeight}");
             }
 
             weight = number;
@@ -136,7 +136,7 @@ internal static class MemberInput
 
         return zone is null || NodeName.IsValid(zone)
             ? null
-            : Problem.Malformed("zone", $"the zone '{zone}' is no name: {NodeName.Form}");
+            : Problem.Malformed("zone", $"the zone '{zone}' is not a valid name: {NodeName.Form}");
     }
 
     private static Problem? Need(Dictionary<string, string> fields, string name) =>

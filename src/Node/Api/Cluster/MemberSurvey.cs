@@ -56,7 +56,7 @@ internal sealed class MemberSurvey
         }
         catch (OperationCanceledException)
         {
-            failure = string.Create(CultureInfo.InvariantCulture, $"no answer within {TimeLimit.TotalMilliseconds} ms");
+            failure = string.Create(CultureInfo.InvariantCulture, $"no response within {TimeLimit.TotalMilliseconds} ms");
         }
         catch (Exception away) when (away is HttpRequestException or SocketException or IOException or ObjectDisposedException)
         {
@@ -75,11 +75,11 @@ internal sealed class MemberSurvey
             var (cluster, id) = (json.RootElement.GetProperty("id").GetString(), json.RootElement.GetProperty("node").GetString());
             return cluster == node.History.ClusterId.ToString("x16", CultureInfo.InvariantCulture) && id == member.Id
                 ? null
-                : $"node {id} of cluster {cluster} answers at this address";
+                : $"node {id} of cluster {cluster} responds at this address";
         }
         catch (Exception other) when (other is JsonException or InvalidOperationException or KeyNotFoundException)
         {
-            return "what answers at this address is no node of a cluster";
+            return "the server at this address is not a cluster node";
         }
     }
 }

@@ -33,7 +33,7 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
 
         if (node.Consensus.Leadership.IsRebuilding)
         {
-            return new Problem(ProblemCode.NotCaughtUp, "this node is being rebuilt from the others: its history is not whole yet") { Retryable = true };
+            return new Problem(ProblemCode.NotCaughtUp, "this node is being rebuilt from the others: its history is not complete yet") { Retryable = true };
         }
 
         if (request.Options.SeenRevision > 0 && node.Consensus.SessionOrigin is null)
@@ -75,7 +75,7 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
         return Problem.Malformed(
             FromField,
             $"{FromField} is of another history: this cluster has not reached revision {seen}; "
-            + "begin anew, with from=0 for all rows");
+            + "start again, with from=0 for all rows");
     }
 
     /// <summary>Opens the feed, for a reader that has a place.</summary>

@@ -59,10 +59,10 @@ internal sealed class CopyOptions(string first)
             N: n);
         return options.Condition is { } header ? NoCondition(header)
             : !options.Fences.IsEmpty ? Problem.Malformed(
-                HeaderNames.Fence, "Raft-Fence is of tables with a leader: without one, nobody can tell whether a lock is still held; nothing was done")
+                HeaderNames.Fence, "Raft-Fence applies only to tables with a leader: without one, no node can check whether a lock is still held; nothing was done")
             : options.Durability == Durability.Leader ? Problem.Malformed(
-                HeaderNames.Durability, "this table has no leader: w=1 answers when one disk has the write; nothing was done")
-            : copies?.R is not null ? Problem.Malformed("r", "r is how many copies must answer a read; of a write it is w")
+                HeaderNames.Durability, "this table has no leader: w=1 responds when one disk has the write; nothing was done")
+            : copies?.R is not null ? Problem.Malformed("r", "r is how many replicas must respond to a read; of a write it is w")
             : null;
     }
 

@@ -25,7 +25,7 @@ internal static class CopyRefusals
             HeaderNames.Resolve),
         RowOutcome.BehindContext => new Problem(
             ProblemCode.TooFewCopies,
-            "the copies within reach lack writes that the context shows; nothing was done. Ask another node, or read "
+            "the replicas that are reachable lack writes that the context shows; nothing was done. Try another node, or read "
             + "the row again")
         { Retryable = true },
         RowOutcome.NotRepeated { IsOvertaken: true } => new Problem(
@@ -36,12 +36,12 @@ internal static class CopyRefusals
         { Outcome = ProblemOutcome.Unknown },
         RowOutcome.Superseded => new Problem(
             ProblemCode.CopiesTimeout,
-            "a repeat under this Idempotency-Key has arrived before this attempt, which therefore did nothing. Read "
+            "a retry under this Idempotency-Key has arrived before this attempt, which therefore did nothing. Read "
             + "the row, and give a new write a new key")
         { Outcome = ProblemOutcome.Unknown },
         RowOutcome.GivenUp => new Problem(
             ProblemCode.TooFewCopies,
-            "the table has gone on without this node's disk, whose rows are now set aside; nothing was done. Ask again")
+            "the table has continued without this node's disk, whose rows are now set aside; nothing was done. Retry")
         { Retryable = true },
         RowOutcome.NotRepeated => new Problem(
             ProblemCode.CopiesTimeout,
@@ -50,23 +50,23 @@ internal static class CopyRefusals
         { Outcome = ProblemOutcome.Unknown },
         RowOutcome.Unreadable => new Problem(
             ProblemCode.Internal,
-            "the stored row can't be read. Ask with r=all, since another copy may be sound; a PUT or a DELETE "
+            "the stored row can't be read. Retry with r=all, since another replica may be sound; a PUT or a DELETE "
             + "replaces it"),
         RowOutcome.TooFewCopies few => new Problem(
             ProblemCode.TooFewCopies,
-            $"{few.Answered} of {few.Of} copies answer and are complete, and {few.Needed} are needed; nothing was done. "
-            + "Smaller numbers, w=1 and r=1, go on with what is there, and promise less")
+            $"{few.Answered} of {few.Of} replicas respond and are complete, and {few.Needed} are needed; nothing was done. "
+            + "Smaller numbers, w=1 and r=1, use the available replicas, with weaker guarantees")
         { Retryable = true },
         RowOutcome.Busy => new Problem(
             ProblemCode.Overloaded,
-            "this node works on as many long rows as it can; nothing was done. Ask again, with fewer requests at once")
+            "this node works on as many long rows as it can; nothing was done. Retry with fewer requests at once")
         { Retryable = true },
         RowOutcome.TableDropped => new Problem(
-            ProblemCode.TooFewCopies, "the table was dropped, and its copies are gone; nothing was done. Ask again if a new table has its name")
+            ProblemCode.TooFewCopies, "the table was dropped, and its replicas are gone; nothing was done. Retry if a new table has its name")
         { Retryable = true },
         RowOutcome.Unconfirmed late => new Problem(
             ProblemCode.CopiesTimeout,
-            $"the write is on {late.Having} of {late.Of} disks, and {late.Needed} were asked for: it may reach the others later, or never. "
+            $"the write is on {late.Having} of {late.Of} disks, and {late.Needed} were requested: it may reach the others later, or never. "
             + "Read the row before you write it again: that would be a new write")
         { Outcome = ProblemOutcome.Unknown },
         RowOutcome.ConflictOpen open => new Problem(
@@ -78,25 +78,25 @@ internal static class CopyRefusals
             $"the row has {many.Most} versions side by side, and may have no more; nothing was done. "
             + "GET it with conflicts=true, and send the context back as Raft-Resolve"),
         RowOutcome.WrongContext => Problem.Malformed(
-            HeaderNames.Resolve, "Raft-Resolve holds no context of this row: send back what the answer to its GET held; nothing was done"),
+            HeaderNames.Resolve, "Raft-Resolve holds no context of this row: send back the context from the response to its GET; nothing was done"),
         RowOutcome.BeyondCopies beyond => Problem.Malformed(
             beyond.Term,
-            $"{beyond.Term} asks for more copies than there are: the table has {beyond.Of}; nothing was done"),
+            $"{beyond.Term} requests more replicas than there are: the table has {beyond.Of}; nothing was done"),
         RowOutcome.OtherCopies other => Problem.Malformed(
-            "n", $"n is {other.Of}: the table has that many copies, where later requests look for a row. "
+            "n", $"n is {other.Of}: the table has that many replicas, where later requests look for a row. "
             + "Choose with w and r how many a request waits for; nothing was done"),
         RowOutcome.FormerHistory => new Problem(
             ProblemCode.TooFewCopies,
-            "this node has yet to sort out its replicas from before a recovery; nothing was done. Ask again")
+            "this node has yet to sort out its replicas from before a recovery; nothing was done. Retry")
         { Retryable = true },
         RowOutcome.TooManyWriters { Max: CopyRecord.MaxOrigins } many => new Problem(
             ProblemCode.TooLarge,
-            $"the row was written through {many.Max} disks and stand-ins, and has no room for another; nothing was "
-            + "done. Delete it, and write it anew after two times --compare-every, or use another key",
+            $"the row was written through {many.Max} disks and stand-ins, and has no slot for another; nothing was "
+            + "done. Delete it, and write it again after two times --compare-every, or use another key",
             "key"),
         RowOutcome.TooManyWriters => new Problem(
             ProblemCode.TooFewCopies,
-            "no holder of the row answers, and the row has no room for writes through more stand-ins; nothing was done")
+            "no owner of the row responds, and the row has no slot for writes through more stand-ins; nothing was done")
         { Retryable = true },
         RowOutcome.NotLoaded => new Problem(
             ProblemCode.TooFewCopies,
@@ -116,7 +116,7 @@ internal static class CopyRefusals
             + "Resolve the row's conflict, or spread it over more rows",
             "body"),
         RowOutcome.DiskLow => new Problem(
-            ProblemCode.DiskFull, "this node's disk is below its reserve (--disk-reserve); nothing was done. Ask another node, give the disk more room, or delete rows")
+            ProblemCode.DiskFull, "this node's disk is below its reserve (--disk-reserve); nothing was done. Try another node, give the disk more space, or delete rows")
         { Retryable = true },
         _ => throw new InvariantException($"no answer for {outcome}"),
     };
@@ -125,7 +125,7 @@ internal static class CopyRefusals
     public static Problem NoSecondRow() => new(
         ProblemCode.CopiesTimeout,
         "an earlier attempt may have made a row, and a second one would make another, so this one did nothing. "
-        + "PUT the row under a key of your own, which can be repeated")
+        + "PUT the row under a key of your own, which can be retried")
     { Outcome = ProblemOutcome.Unknown };
 
     /// <summary>Answers a repeat that finds no row. No kept outcome tells what the earlier attempt found.</summary>
@@ -135,14 +135,14 @@ internal static class CopyRefusals
 
     /// <summary>What a request for an earlier revision is refused with.</summary>
     public static Problem NoHistory() =>
-        Problem.Malformed("rev", "rev is of tables with a leader: this one has no history, and keeps the newest version alone; leave rev out, or use a table with a leader");
+        Problem.Malformed("rev", "rev applies only to tables with a leader: this one has no history, and keeps the newest version alone; leave rev out, or use a table with a leader");
 
     /// <summary>Refuses a patch.</summary>
     public static Problem NoPatch(Table table) => Problem.Malformed(
         "method",
         $"PATCH needs a table with a leader, or \"conflicts\":\"merge\": in {table.Name} two patches at once could "
         + $"undo each other; "
-        + "GET the row and PUT it whole");
+        + "GET the row and PUT the complete row");
 
     /// <summary>Refuses to move an expiry to a time that nobody states.</summary>
     public static Problem NoTtl(Table table) => Problem.Malformed(
@@ -159,5 +159,5 @@ internal static class CopyRefusals
     /// <summary>Refuses the delete of a range.</summary>
     public static Problem NoRangeDelete(Table table) => Problem.Malformed(
         "method",
-        $"a range is removed at one moment, which needs a table with a leader; in {table.Name} remove the rows one by one, or drop the table and make it anew");
+        $"a range is removed at one moment, which needs a table with a leader; in {table.Name} remove the rows one by one, or drop the table and create it again");
 }

@@ -37,7 +37,7 @@ internal static class CopyTableRequests
         {
             null => new Result.Refused(TableChecks.Absent(name)),
             { Definition.Leaderless: null } => new Result.Refused(Problem.Malformed(
-                "table", $"{name} has a leader, whose log makes all copies the same: only tables without one have copies that can differ")),
+                "table", $"{name} has a leader, whose log makes all replicas the same: only tables without one have replicas that can differ")),
             var table => await act(request.Node.Leaderless!, table),
         });
     }

@@ -46,7 +46,7 @@ internal static class HolderForwarding
             ? new Result.AnsweredElsewhere()
             : new Result.Refused(new Problem(
                 ProblemCode.CopiesTimeout,
-                $"no answer came from {name}, which holds the row, after the write was sent to it. Read the row "
+                $"no response came from {name}, which holds the row, after the write was sent to it. Read the row "
                 + "before you write it again: that would be a new write")
             { Outcome = ProblemOutcome.Unknown }));
         return true;

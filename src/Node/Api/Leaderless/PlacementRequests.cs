@@ -74,7 +74,7 @@ internal static class PlacementRequests
             ? new Result.CopiesCompared(
                 table.Name, await request.Node.Leaderless!.Survey.CompareAsync(table, request.Aborted))
             : new Result.Refused(
-                new Problem(ProblemCode.NoLeader, "the leader could not commit the new holders: ask again")
+                new Problem(ProblemCode.NoLeader, "the leader could not commit the new owners: retry")
                 {
                     Retryable = true,
                 }));
@@ -105,7 +105,7 @@ internal static class PlacementRequests
             return await placement.LoadAsync(rows, cancellation) is { } count
                 ? new Result.RowsLoaded(count)
                 : new Result.Refused(
-                    new Problem(ProblemCode.TooFewCopies, "too few holders have taken these rows: send them again")
+                    new Problem(ProblemCode.TooFewCopies, "too few owners have accepted these rows: send them again")
                     {
                         Retryable = true,
                     });

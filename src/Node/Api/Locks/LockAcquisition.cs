@@ -81,7 +81,7 @@ internal sealed class LockAcquisition : Write, IDisposable
                     taken.Fence,
                     taken.SinceMicros,
                     outcome.Revision,
-                    _acquire.Queue ? "the lock is held, and as many wait for it as may" : "the lock is held; with wait=30s the request would wait for it") with
+                    _acquire.Queue ? "the lock is held, and its queue is full" : "the lock is held; with wait=30s the request would wait for it") with
                 { Retryable = true });
             case OperationResult.LockQueued queued:
                 return new Result.Pending(WaitAsync(queued));
@@ -116,7 +116,7 @@ internal sealed class LockAcquisition : Write, IDisposable
                 case LockTurn.Lost:
                     _visit?.Answered();
                     return new Result.Refused(LeaseChecks.Held(
-                        queued.Holder, queued.Fence, queued.SinceMicros, Node.Store.Applied.Revision, "the place in the queue is gone: its lease has ended"));
+                        queued.Holder, queued.Fence, queued.SinceMicros, Node.Store.Applied.Revision, "the position in the queue is gone: its lease has ended"));
                 default:
                     return GoOn();
             }
@@ -157,7 +157,7 @@ internal sealed class LockAcquisition : Write, IDisposable
             // The place is kept, as long as its lease lives: the owner goes on waiting at another node.
             _visit?.Answered();
             return new Result.Refused(new Problem(
-                ProblemCode.CommitTimeout, "this node stops; the owner keeps its place in the queue when it asks another node under the same name")
+                ProblemCode.CommitTimeout, "this node stops; the owner keeps its position in the queue when it retries at another node under the same name")
             { Outcome = ProblemOutcome.Unknown, Retryable = true });
         }
 
@@ -176,7 +176,7 @@ internal sealed class LockAcquisition : Write, IDisposable
                 _visit?.Answered();
                 return new Result.Refused(new Problem(
                     ProblemCode.CommitTimeout,
-                    "the wait is over, but nobody can say whether the queue was left: the same owner may ask again, or its lease ends")
+                    "the wait timed out, but it is unknown whether the queue was left: the same owner may retry, or its lease ends")
                 { Outcome = ProblemOutcome.Unknown, Retryable = true });
         }
     }
@@ -211,7 +211,7 @@ internal sealed class LockAcquisition : Write, IDisposable
                 return RefuseLost(held.Fence);
             case var _ when deadline.IsOver:
                 return new Result.Refused(new Problem(
-                    ProblemCode.CommitTimeout, "nobody could confirm in time that the lock is still held: the same owner may ask again")
+                    ProblemCode.CommitTimeout, "the node could not confirm in time that the lock is still held: the same owner may retry")
                 { Outcome = ProblemOutcome.Unknown, Retryable = true });
             case LeaseAnswer.NotLeader:
                 return GoOn();
@@ -245,7 +245,7 @@ internal sealed class LockAcquisition : Write, IDisposable
         _visit?.Answered();
         _request.IsReplayed = false;
         var (row, revision) = Node.LockQueue.Look(_acquire.Name);
-        var lost = $"the lock was taken under this key with fence {fence}, and that holding is over; ask under another key";
+        var lost = $"the lock was acquired under this key with fence {fence}, and it is no longer held with that fence; retry with another key";
         var problem = row?.Holder is { } holder
             ? LeaseChecks.Held(holder.Owner, row.Fence, holder.Since, revision, lost)
             : new Problem(ProblemCode.Conflict, lost) { Revision = revision };

@@ -29,7 +29,7 @@ internal sealed class LockRelease(Operation.ReleaseLock release)
             case Outcome.Transacted { Results: [OperationResult.LockReleased { Released: true }] }:
                 return new Result.LockReleased(outcome.Revision);
             case Outcome.Transacted { Results: [OperationResult.LockReleased] }:
-                return new Result.Refused(new Problem(ProblemCode.Absent, "nobody holds this lock; nothing changed")
+                return new Result.Refused(new Problem(ProblemCode.Absent, "this lock is not held; nothing changed")
                 {
                     Revision = outcome.Revision,
                 });
@@ -59,7 +59,7 @@ internal sealed class LockRelease(Operation.ReleaseLock release)
             return new Result.LockReleased(done.Outcome.Revision);
         }
 
-        return new Result.Refused(new Problem(ProblemCode.CommitTimeout, "nobody can say whether the queue was left")
+        return new Result.Refused(new Problem(ProblemCode.CommitTimeout, "it is unknown whether the queue was left")
         {
             Outcome = ProblemOutcome.Unknown,
             Retryable = true,

@@ -44,12 +44,12 @@ internal static class LockRequests
 
         if (prefixes.Count > MostGuards)
         {
-            return Problem.Malformed("guard", $"guard is stated more than {MostGuards} times");
+            return Problem.Malformed("guard", $"guard is specified more than {MostGuards} times");
         }
 
         if (prefixes.FirstOrDefault(prefix => prefix.EndsWith('*')) is { } starred && !IsGuarded(node, name, table ?? TableNames.KeyValue, starred))
         {
-            return Problem.Malformed("guard", $"guard '{starred}' ends in *, which would stand for itself: '{starred.TrimEnd('*')}' guards every key that begins so");
+            return Problem.Malformed("guard", $"guard '{starred}' ends in *, which is not a wildcard: '{starred.TrimEnd('*')}' guards every key with that prefix");
         }
 
         return prefixes.Any(prefix => Encoding.UTF8.GetByteCount(prefix) > FieldLimits.MaximumKeyLength)

@@ -74,7 +74,7 @@ internal static class Forwarding
                 _ when MayRepeatUnderKey(request, proposal, deadline) =>
                     await AgainAsync(request, leader, tries, deadline),
                 _ => new Result.Refused(new Problem(
-                    ProblemCode.CommitTimeout, $"no answer came from the leader, {leader.Id}, after the write was sent to it")
+                    ProblemCode.CommitTimeout, $"no response came from the leader, {leader.Id}, after the write was sent to it")
                 {
                     Outcome = ProblemOutcome.Unknown,
                     Retryable = request.Options.IsRepeatable || request.HasKeys,
@@ -89,12 +89,12 @@ internal static class Forwarding
 
     /// <summary>The problem of a request that no leader took in time.</summary>
     public static Problem TooLate(RequestContext request) => request.MayBeDone
-        ? new Problem(ProblemCode.CommitTimeout, "the leader did not answer in time; it may be done")
+        ? new Problem(ProblemCode.CommitTimeout, "the leader did not respond in time; it may be done")
         {
             Outcome = ProblemOutcome.Unknown,
             Retryable = true,
         }
-        : new Problem(ProblemCode.NoLeader, "no leader answered in time; nothing was done") { Retryable = true };
+        : new Problem(ProblemCode.NoLeader, "no leader responded in time; nothing was done") { Retryable = true };
 
     /// <summary>Sends the request itself, and waits no longer than its leader leads.</summary>
     private static async ValueTask<Forwarded> ForwardAsync(

@@ -106,9 +106,9 @@ internal static class RequestRouter
             {
                 IsHeld = true,
                 Refusal = HomeWrite.Away(
-                    $"the site {home} writes the row once it has heard all sites of {table}, since it was restored or "
+                    $"the site {home} writes the row once it has synchronized with all sites of {table}, since it was restored or "
                     + $"has just got the table; "
-                    + $"nothing was done. If they can't be heard, run 'raftctl table home {table} "
+                    + $"nothing was done. If they can't be reached, run 'raftctl table home {table} "
                     + $"{HomeDefinition.SiteOf(definition.Homes, [])} --force' there"),
             };
         }
@@ -119,7 +119,7 @@ internal static class RequestRouter
             {
                 Refusal = HomeWrite.Away(
                     $"the site {home}, where the row was written, has left {table}; nothing was done. "
-                    + $"The site {definition.Sites[0]} takes its rows once it has heard the others, or by 'raftctl "
+                    + $"The site {definition.Sites[0]} takes its rows once it has synchronized with the others, or by 'raftctl "
                     + $"table home --force'"),
             };
         }

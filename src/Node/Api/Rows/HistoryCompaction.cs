@@ -34,7 +34,7 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
         (false, true) when raises => Problem.Malformed(Raise, $"'{Raise}' goes with '{Member}'"),
         (true, false) when raises && revision > Operation.Compact.HighestRaise =>
             Problem.Malformed(Member, $"a revision can be raised to {Operation.Compact.HighestRaise} at most"),
-        (true, true) => Problem.Malformed(Age, $"'{Member}' and '{Age}' can't both be stated"),
+        (true, true) => Problem.Malformed(Age, $"'{Member}' and '{Age}' can't both be specified"),
         (false, false) => Problem.Malformed(Member, "revision is missing: the oldest one that stays readable"),
         _ => null,
     };

@@ -72,7 +72,7 @@ internal sealed record HomeKeys(IdempotencyOptions Note, IReadOnlyList<string> O
             if (outcome is null)
             {
                 return (null, new Problem(
-                    ProblemCode.NoLeader, "no leader answered in time; nothing was done")
+                    ProblemCode.NoLeader, "no leader responded in time; nothing was done")
                 { Retryable = true });
             }
         }

@@ -272,10 +272,10 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
         {
             HomeOutcome.Unsent => request.RefuseAsync(NotDone(site, reply)),
             HomeOutcome.Unanswered => request.RefuseAsync(
-                Unknown($"the write was sent to the site {site.Name}, and no answer came",
+                Unknown($"the write was sent to the site {site.Name}, and no response came",
                     request.Options.IsRepeatable)),
             HomeOutcome.KeyReused when HasTags && site.Format < PageFormats.Second => request.RefuseAsync(
-                Unknown($"the site {site.Name} knows the write's key, and its version can't tell the outcome",
+                Unknown($"the site {site.Name} knows the write's key, and its version can't report the outcome",
                     isRetryable: false)),
             HomeOutcome.Done => ShowAsync(site, reply, before, deadline),
             _ => channel.RelayAsync(reply),

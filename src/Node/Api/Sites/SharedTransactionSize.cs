@@ -35,9 +35,9 @@ internal static class SharedTransactionSize
             {
                 return new Problem(
                     ProblemCode.DiskFull,
-                    $"the disks of the site {shared.Key} can take a transaction of {ByteSize.Show(maximum)} with the "
+                    $"the disks of the site {shared.Key} can accept a transaction of {ByteSize.Show(maximum)} with the "
                     + "rows that it replaces, and this one is longer; nothing was done: split it, or give that site's "
-                    + "disks more room");
+                    + "disks more space");
             }
         }
 

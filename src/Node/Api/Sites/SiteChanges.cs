@@ -101,7 +101,7 @@ internal sealed class SiteChanges(
         if (site.Id != 0 && (lineage ?? site.Lineage) != site.Lineage)
         {
             return new Problem(
-                ProblemCode.Conflict, $"{own.Name} knows another cluster as {name}. If that one is lost, run 'raftctl site remove {name}' at {own.Name} and link the two anew");
+                ProblemCode.Conflict, $"{own.Name} knows another cluster as {name}. If that one is lost, run 'raftctl site remove {name}' at {own.Name} and link the two again");
         }
 
         read(new SharedChanges(

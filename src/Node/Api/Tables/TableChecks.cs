@@ -10,7 +10,7 @@ internal static class TableChecks
     public static Problem? Check(string field, string table) =>
         SystemTables.IsSystem(table) || TableNames.IsValid(table)
             ? null
-            : Problem.Malformed(field, $"{field} is no name of a table: {TableNames.Form}");
+            : Problem.Malformed(field, $"{field} is not a valid table name: {TableNames.Form}");
 
     /// <summary>Whether a table is one that callers may write.</summary>
     public static Problem? CheckWritable(string field, string table) =>
@@ -42,7 +42,7 @@ internal static class TableChecks
     {
         if (table == TableNames.KeyValue)
         {
-            return new Problem(ProblemCode.TableConflict, "kv is built in and can't be removed; a PUT of {} takes its quota away", "table");
+            return new Problem(ProblemCode.TableConflict, "kv is built in and can't be removed; a PUT of {} removes its quota", "table");
         }
 
         using var rows = request.Node.Store.Read();

@@ -69,7 +69,7 @@ internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(
         var forAll = TimeSpan.FromTicks(Math.Min(_longestForAll.Ticks, deadline.Left.Ticks / 2));
         return await request.Node.Leaderless!.Drops.WaitAsync(created, layout, forAll, deadline.Token)
             ? dropped
-            : new Result.Refused(new Problem(ProblemCode.DurabilityTimeout, "the table is dropped, but too few of its copies know that yet")
+            : new Result.Refused(new Problem(ProblemCode.DurabilityTimeout, "the table is dropped, but too few of its replicas know that yet")
             {
                 Outcome = ProblemOutcome.Applied,
                 Revision = dropped.Revision,

@@ -15,7 +15,7 @@ internal sealed class TablePut(string table, StatedDefinition stated, bool isFor
 {
     private const string PlacedAtVoters =
         "n is the number of voters, and the table is placed, so a read replica that joins later gets rows unless it "
-        + "has --weight 0. For a copy on every voter and no other member, make the table with \"n\":\"all\"";
+        + "has --weight 0. For a replica on every voter and no other member, make the table with \"n\":\"all\"";
 
     private readonly byte[] _key = Encoding.UTF8.GetBytes(table);
     private bool _mayPlace;
@@ -179,7 +179,7 @@ internal sealed class TablePut(string table, StatedDefinition stated, bool isFor
         {
             return new Problem(
                 ProblemCode.TooFewCopies,
-                $"too few members answer and have room for {options.N} copies; nothing was done")
+                $"too few members respond and have free space for {options.N} replicas; nothing was done")
             { Retryable = true };
         }
 

@@ -46,7 +46,7 @@ internal sealed record ConditionInput(string Place, string Table, byte[] Key, Bi
         var table = reader.Text("table") ?? TableNames.KeyValue;
         if (TableChecks.Check("table", table) is not null)
         {
-            reader.Fail("table", $"is no name of a table: {TableNames.Form}");
+            reader.Fail("table", $"is not a valid table name: {TableNames.Form}");
         }
 
         return table;
@@ -69,8 +69,8 @@ internal sealed record ConditionInput(string Place, string Table, byte[] Key, Bi
         reader.Fail(
             stated.Count == 0 ? "" : stated[1],
             stated.Count == 0
-                ? $"states nothing to look at: one of {string.Join(", ", _subjects)}"
-                : $"is stated beside {stated[0]}: a condition looks at one thing");
+                ? $"specifies nothing to check: one of {string.Join(", ", _subjects)}"
+                : $"can't be combined with {stated[0]}: a condition checks one thing");
         return null;
     }
 

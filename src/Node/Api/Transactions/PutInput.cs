@@ -86,7 +86,7 @@ internal sealed class PutInput(OperationHead head, Operation.Put stated, JsonEle
         var id = reader.Lease("lease");
         if (ttl is not null && id is not null)
         {
-            reader.Fail("lease", "is stated beside ttl: a new lease or one that is there?");
+            reader.Fail("lease", "can't be combined with ttl: use either a new lease or an existing one");
         }
 
         if (ttl is null)

@@ -20,7 +20,7 @@ internal static class RowMembers
         {
             if (key is not null)
             {
-                reader.Fail($"{name}64", $"is stated beside {name}: one or the other");
+                reader.Fail($"{name}64", $"can't be combined with {name}: one or the other");
             }
 
             key = reader.Base64($"{name}64");
@@ -81,7 +81,7 @@ internal static class RowMembers
         var id = Numbers.Read(reader.Text(name)!, 1, long.MaxValue);
         if (id is null)
         {
-            reader.Fail(name, "is no lease: a whole number from 1 is expected");
+            reader.Fail(name, "is not a lease: an integer from 1 is expected");
         }
 
         return id;

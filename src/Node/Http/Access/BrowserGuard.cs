@@ -55,7 +55,7 @@ internal sealed class BrowserGuard(bool isLocal, IReadOnlyCollection<string> sta
             {
                 return new Problem(
                     ProblemCode.ForeignOrigin,
-                    $"this node, which asks for no token, is not known as '{NameOf(host)}': a web page may have led a name of its own here. "
+                    $"this node, which requires no token, is not known as '{NameOf(host)}': a web page may have led a name of its own here. "
                     + $"If the name is yours, such as a proxy's, state it: --{OptionName} {NameOf(host)}",
                     "Host");
             }
@@ -97,7 +97,7 @@ internal sealed class BrowserGuard(bool isLocal, IReadOnlyCollection<string> sta
     private static Problem Foreign(string field, string origin) => new(
         ProblemCode.ForeignOrigin,
         $"a web page of another site{(origin.Length is 0 or > 200 ? "" : $" ({origin})")} is not among "
-        + "--allow-origin, and asks without a token; nothing was done",
+        + "--allow-origin, and sends no token; nothing was done",
         field);
 
     /// <summary>Whether a page is of this node, as its browser or a proxy on the way calls it.</summary>

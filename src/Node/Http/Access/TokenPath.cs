@@ -15,7 +15,7 @@ internal static class TokenPath
     public static Problem? Read(Call call, out string name)
     {
         name = PercentEncoding.Decode(call.Target.Path.AsSpan(Root.Length)) is { } bytes ? Encoding.UTF8.GetString(bytes) : "";
-        return TokenName.IsValid(name) ? null : Problem.Malformed("name", $"name is no name of a token: {TokenName.Form}");
+        return TokenName.IsValid(name) ? null : Problem.Malformed("name", $"name is not a valid token name: {TokenName.Form}");
     }
 
     /// <summary>Refuses what makes no sense for a token.</summary>

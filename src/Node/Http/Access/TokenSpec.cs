@@ -17,7 +17,7 @@ internal static class TokenSpec
 
     private static readonly Schema _scopes = ArrayOf(Text)
         .Described(
-            "The rows that it is limited to: orders for a table, kv/app/ for keys that begin so, $locks/app/ for locks. Absent for all.");
+            "The rows that it is limited to: orders for a table, kv/app/ for keys with this prefix, $locks/app/ for locks. Absent for all.");
 
     private static readonly Parameter _name = InPath(
         "name", Text.Matching("^[A-Za-z0-9_.:@-]{1,64}$"), "The token's name.");
@@ -26,7 +26,7 @@ internal static class TokenSpec
         Required("name", Text),
         Required("role", _role),
         Optional("on", _scopes),
-        Optional("expires", Timestamp, "From when on it is refused. Absent for never."),
+        Optional("expires", Timestamp, "When it expires. Absent for never."),
         Optional("roles", ArrayOf(Text),
             "The roles with key ranges that etcd's API granted it. They add to its rights in kv."),
         Required("revision", Long, "The revision that made it."))
@@ -35,7 +35,7 @@ internal static class TokenSpec
     private static readonly Schema _newToken = Named("NewToken", ObjectOf(
         Required("role", _role),
         Optional("on", _scopes.Between(1, TokenPut.MostScopes)),
-        Optional("expires", Timestamp, "From when on it is refused."),
+        Optional("expires", Timestamp, "When it expires."),
         Optional("ttl", Text, "How long it holds, from 1s to 365d, as 8h. It stands instead of expires."),
         Optional(
             "sha256",
@@ -47,7 +47,7 @@ internal static class TokenSpec
     private static readonly Schema _madeToken = Named("MadeToken", AllOf(
         _token,
         ObjectOf(
-            Optional("token", Text, "The token, when the node made its secret. Not shown again, nor in the answer to a repeated request."))));
+            Optional("token", Text, "The token, when the node made its secret. Not shown again, nor in the response to a retried request."))));
 
     public static EndpointSpec List() => new("listTokens", "All tokens that clients show, without their secrets.")
     {
@@ -64,21 +64,21 @@ internal static class TokenSpec
     };
 
     public static EndpointSpec Put() => new(
-        "putToken", "Makes a token, or another one under its name: the old one is refused from then on.")
+        "putToken", "Makes a token, or another one under its name: the old one is rejected from then on.")
     {
         Parameters = [_name, .. RequestHeaders.OfWrites],
         Body = Body.Json(_newToken),
         Responses =
         [
             new(201, "The name is new.", Body.Json(_madeToken), ETag, WriteCount, Replayed),
-            new(200, "It took the place of another one.", Body.Json(_madeToken), ETag, WriteCount, Replayed),
+            new(200, "It replaced another token.", Body.Json(_madeToken), ETag, WriteCount, Replayed),
         ],
         Problems = [NotSupported, DiskFull],
     };
 
     public static EndpointSpec Delete() => new("deleteToken", "Revokes a token.")
     {
-        Description = "From then on nodes refuse it.",
+        Description = "From then on nodes reject it.",
         Parameters = [_name, .. RequestHeaders.OfWrites],
         Responses = [new(200, "It is revoked.", Body.Json(CommonSpec.DeletedRow), Replayed)],
         Problems = [Absent, NotSupported, DiskFull],

@@ -36,7 +36,7 @@ internal static class BatchSpec
     ])
         .Described(
             "Of an operation: revision and what the operation has in a transaction's results, without op. Of a transaction: what "
-            + "/v1/txn answers. Of what was accepted only (durability leader): accepted, index, term. Of what was refused: problem.");
+            + "/v1/txn returns. Of what was accepted only (durability leader): accepted, index, term. Of what was rejected: problem.");
 
     private static readonly Schema _batchResult = Named("BatchResult", ObjectOf(
         Required("revision", Long, "The latest of the items."),
@@ -48,7 +48,7 @@ internal static class BatchSpec
         Description =
             "They share the cost of one request. Not atomic: that is /v1/txn. They are proposed together, in their order. "
             + $"At most {BatchWrite.MaximumItems:N0} items and {ByteSize.Show(RequestBody.Longest)}. 200 says only that each "
-            + "item has its own end. A malformed batch is refused whole, and the answer names the place: items[3].key.",
+            + "item has its own outcome. A malformed batch is rejected as a whole, and the response names the location: items[3].key.",
         // A fence or another home refuses single items, not the batch.
         Parameters =
         [

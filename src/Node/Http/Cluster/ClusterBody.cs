@@ -14,7 +14,7 @@ internal sealed record ClusterBody(
     string Node,
     [Described(Words = typeof(Role))] string Role,
     [property: JsonIgnore(Condition = Never)] LeaderBody? Leader,
-    [Described("Why this node can't connect to the leader although it hears it; null when it can.")]
+    [Described("Why this node can't connect to the leader although it receives its messages; null when it can.")]
     [property: JsonIgnore(Condition = Never)] string? LeaderUnreachable,
     long Term,
     [Described("The first entry in this node's log; earlier entries are in its rows alone.")] long FirstIndex,
@@ -30,10 +30,10 @@ internal sealed record ClusterBody(
     [Described("Up to which version entries are proposed in the cluster: all members can apply them.")] int StateVersion,
     [Described("Up to which version this node can apply entries.")] int OwnStateVersion,
     [Described("Says whether this node stands for election by itself.", Words = typeof(FailoverMode))] string Failover,
-    [Described("Whether this node leaves leading to the others, for maintenance.")] bool Drained,
-    [Described("Why this node is being rebuilt from the others; absent when it is not. Until then it gives no vote and answers no read by itself.")]
+    [Described("Whether this node avoids leadership, for maintenance.")] bool Drained,
+    [Described("Why this node is being rebuilt from the others; absent when it is not. Until then it gives no vote and serves no read by itself.")]
     string? Rebuilding,
-    [Described("Of how many tables without a leader the others have yet to fill this node's copy.", Least = 0)]
+    [Described("Of how many tables without a leader the others have yet to fill this node's replica.", Least = 0)]
     int IncompleteCopies,
     [Described("The entry by which the members are what they are; 0 while they are those the cluster began with.")] long ConfigurationIndex,
     DiskBody? Disk,
@@ -50,10 +50,10 @@ internal sealed record ClusterMemberBody(
     [property: JsonIgnore(Condition = Never)] long? MatchIndex,
     [property: JsonIgnore(Condition = Never)] long? Lag,
     [property: JsonIgnore(Condition = Never)] long? LastContactMs,
-    [Described("Up to which version it can apply entries, as it told this node; null while it has said nothing.")]
+    [Described("Up to which version it can apply entries, as it reported to this node; null while it has said nothing.")]
     [property: JsonIgnore(Condition = Never)] int? StateVersion,
-    [Described("The room on its disk as it said last; only the leader knows.")] RoomBody? Disk,
-    [Described("A snapshot on its way to this member, or into the asked node when it is this member; absent otherwise.")] SnapshotBody? Snapshot);
+    [Described("Its disk space, as last reported; only the leader knows.")] RoomBody? Disk,
+    [Described("A snapshot on its way to this member, or into the queried node when it is this member; absent otherwise.")] SnapshotBody? Snapshot);
 
 internal sealed record RoomBody([Described("Its free bytes.", Least = 0)] long Free, bool Low);
 
@@ -61,7 +61,7 @@ internal sealed record SnapshotBody(
     long Index,
     long Bytes,
     long TotalBytes,
-    [Described("Whether the member's disk has no room for it. Only that member knows.")] bool LacksRoom);
+    [Described("Whether the member's disk has no space for it. Only that member knows.")] bool LacksRoom);
 
 [Described("The contents of a node's disk, by kind, in bytes; the sizes are at most 2 s old.", Name = "Disk")]
 internal sealed record DiskBody(
@@ -70,12 +70,12 @@ internal sealed record DiskBody(
     [Described("The free space.", Least = 0)] long Free,
     [Described("The space that is to stay free: --disk-reserve.", Least = 0)] long Reserve,
     [Described("The space that must be free beside the reserve, for rewriting files.", Least = 0)] long Working,
-    [Described("Whether there is less than both, or was and has not become an eighth of the reserve more: then only what makes room is written.")]
+    [Described("Whether there is less than both, or was and has not become an eighth of the reserve more: then only writes that free space are accepted.")]
     bool Low,
     [Described("The log, the term and the vote.", Least = 0)] long Log,
     [Described("The log's next file, kept ready.", Least = 0)] long Spare,
     [Described("The rows with their history.", Least = 0)] long Rows,
-    [Described("The copy of the tables without a leader, with its log.", Least = 0)] long Copies,
+    [Described("The replica of the tables without a leader, with its log.", Least = 0)] long Copies,
     [Described("Snapshots that are being received, and what copies that are being sent hold alone.", Least = 0)] long Snapshots,
     [Described("Logs and copies that were set aside as damaged.", Least = 0)] long Aside,
     [Described("The folder backups.", Least = 0)] long Backups,
@@ -99,5 +99,5 @@ internal sealed record BackupBody(
 internal sealed record LoadBody(
     [Described("Those that only read; null when there were none.")][property: JsonIgnore(Condition = Never)] LatencyBody? Reads,
     [Described("Those that were to change something; null when there were none.")][property: JsonIgnore(Condition = Never)] LatencyBody? Writes,
-    [Described("How many of both were answered with a status of 500 or more.", Least = 0)] long Failed,
+    [Described("How many of both returned a status of 500 or more.", Least = 0)] long Failed,
     [Described("How long the log's syncs took; null when there were none.")][property: JsonIgnore(Condition = Never)] LatencyBody? Syncs);

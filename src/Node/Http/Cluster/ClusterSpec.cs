@@ -10,14 +10,14 @@ internal static class ClusterSpec
 {
     // A survey passes each member's bytes on, with what a newer version added, so it is no record.
     private static readonly Schema _clusterNodes = Named("ClusterNodes", ObjectOf(
-        Required("node", Text, "The node that asked."),
+        Required("node", Text, "The node that queried the members."),
         Required("at", Timestamp, "When it did, by its own clock: at most half a second ago."),
         Required("nodes", ArrayOf(ObjectOf(
             Required("id", Text),
             Required("role", WordsOf<MemberRole>()),
             Required("url", Url),
-            Required("tookMs", Number, "How long its answer took, in milliseconds."),
-            Optional("view", TypeSchema.Of(AnswerJson.Default.ClusterBody), "Its answer; absent when it gave none."),
+            Required("tookMs", Number, "How long its response took, in milliseconds."),
+            Optional("view", TypeSchema.Of(AnswerJson.Default.ClusterBody), "Its response; absent when it gave none."),
             Optional("report", TypeSchema.Of(AnswerJson.Default.NodeBody), "With reports: what it says of itself."),
             Optional("clockOffsetMs", Number, "With a report: how far its clock is ahead of this node's."),
             Optional("clockDoubtMs", Number, "How far off that may be."),
@@ -30,7 +30,7 @@ internal static class ClusterSpec
         Responses = [new(200, "Its view, now.", Body.Json(AnswerJson.Default.ClusterBody))],
     };
 
-    public static EndpointSpec Survey() => new("getClusterNodes", "Every member's own view of the cluster, asked for by this node.")
+    public static EndpointSpec Survey() => new("getClusterNodes", "Every member's own view of the cluster, collected by this node.")
     {
         Parameters =
             [Parameter.InQuery("reports", Bool, "Adds each member's report of itself."), .. RequestHeaders.OfNode],
@@ -38,14 +38,14 @@ internal static class ClusterSpec
         [
             new(
                 200,
-                $"Each member's status, or the reason why it did not answer within {Api.MemberSurvey.TimeLimit.TotalSeconds} s.",
+                $"Each member's status, or the reason why it did not respond within {Api.MemberSurvey.TimeLimit.TotalSeconds} s.",
                 Body.Json(_clusterNodes)),
         ],
     };
 
     public static EndpointSpec Transfer() => new("transferLeadership", "The leader hands over to a chosen node.")
     {
-        Description = "Any node takes this request.",
+        Description = "Any node accepts this request.",
         Parameters = RequestHeaders.OfNode,
         Body = Naming("to", "The node that is to lead; the one that has the most of the log when none is named."),
         Responses = [new(200, "That node leads.", Body.Json(AnswerJson.Default.LeadershipBody))],
@@ -53,21 +53,21 @@ internal static class ClusterSpec
     };
 
     public static EndpointSpec FailOver() => new(
-        "failOver", "A node stands for election, since nobody leads: with --failover manual the only way to a new leader.")
+        "failOver", "A node stands for election, when there is no leader: with --failover manual the only way to a new leader.")
     {
         Parameters = RequestHeaders.OfNode,
-        Body = Naming("to", "The node that is to stand; the one asked when none is named."),
+        Body = Naming("to", "The node that is to stand; the receiving node when none is named."),
         Responses = [new(200, "That node leads.", Body.Json(AnswerJson.Default.LeadershipBody))],
         Problems = [LeaderNotChanged, NoLeader],
     };
 
     public static EndpointSpec Drain() => new(
         "drainNode",
-        "A node leaves leading to the others, for maintenance: it hands over, and does not stand for election until it is undrained.")
+        "A node avoids leadership, for maintenance: it hands over, and does not stand for election until it is undrained.")
     {
         Description = "It votes and replicates, and stays drained over restarts.",
         Parameters = RequestHeaders.OfNode,
-        Body = Naming("node", "The node; the one asked when none is named."),
+        Body = Naming("node", "The node; the receiving node when none is named."),
         Responses = [new(200, "It is drained, and does not lead.", Body.Json(AnswerJson.Default.DrainedBody))],
         Problems = [LeaderNotChanged, NoLeader],
     };
@@ -75,7 +75,7 @@ internal static class ClusterSpec
     public static EndpointSpec Undrain() => new("undrainNode", "A drained node may lead again.")
     {
         Parameters = RequestHeaders.OfNode,
-        Body = Naming("node", "The node; the one asked when none is named."),
+        Body = Naming("node", "The node; the receiving node when none is named."),
         Responses = [new(200, "It is not drained.", Body.Json(AnswerJson.Default.DrainedBody))],
         Problems = [LeaderNotChanged, NoLeader],
     };

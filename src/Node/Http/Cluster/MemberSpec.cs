@@ -44,7 +44,7 @@ internal static class MemberSpec
     public static EndpointSpec Add() => new("addMember", "Adds a member.")
     {
         Description =
-            "It begins as a learner, and is given a vote when it has caught up; asking again with the same addresses changes nothing.",
+            "It begins as a learner, and is given a vote when it has caught up; retrying with the same addresses changes nothing.",
         Parameters = RequestHeaders.OfLeader,
         Body = Body.Json(_newMember),
         Responses = [new(201, "It is a member.", Body.Json(_members)), new(200, "It was one already.", Body.Json(_members))],
@@ -71,7 +71,7 @@ internal static class MemberSpec
         Problems = [ChangeInProgress, NotSupported, CommitTimeout],
     };
 
-    public static EndpointSpec Remove() => new("removeMember", "Removes a member: it stops itself when it hears of it.")
+    public static EndpointSpec Remove() => new("removeMember", "Removes a member: it stops itself when it learns of the removal.")
     {
         Parameters =
         [
@@ -79,7 +79,7 @@ internal static class MemberSpec
             InQuery(
                 "dead",
                 Bool,
-                "If the member does not answer, it is removed without a hand-over. Rows that only it has are lost."),
+                "If the member does not respond, it is removed without a hand-over. Rows that only it has are lost."),
             .. RequestHeaders.OfLeader,
         ],
         Responses = [new(200, "It is a member no more.", Body.Json(_members))],

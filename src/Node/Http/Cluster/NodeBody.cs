@@ -22,7 +22,7 @@ internal sealed record NodeBody(
     [Described("The time of the cluster's first write, if it knows one. Different times mean two histories.")]
     DateTimeOffset? FirstWriteAt,
     [Described("The time of the last write that it has applied, if any.")] DateTimeOffset? LastWriteAt,
-    [Described("The copy of the tables without a leader, if there are any.")] OwnCopyBody? Copies,
+    [Described("The replica of the tables without a leader, if there are any.")] OwnCopyBody? Copies,
     [Described("The certificate that it shows; null without TLS.")][property: JsonIgnore(Condition = Never)] CertificateBody? Certificate,
     decimal ElectionTimeoutMs,
     decimal HeartbeatIntervalMs,
@@ -31,7 +31,7 @@ internal sealed record NodeBody(
     [property: JsonIgnore(Condition = Never)] long? KeepRevisions,
     [Described("The size of the heap, from which its budgets follow.")] long HeapBytes,
     [Described("The roots memory and files, each followed by its pools.")] BudgetBody[] Budgets,
-    [Described("The options that were stated at its start; values of secrets are (hidden).")] Dictionary<string, string> Options);
+    [Described("The options that were specified at its start; values of secrets are (hidden).")] Dictionary<string, string> Options);
 
 internal sealed record BudgetBody(
     string Name,
@@ -43,7 +43,7 @@ internal sealed record BudgetBody(
 
 internal sealed record PeerBody(
     string Id,
-    [Described("How long it took to answer heartbeats; null when this node sent it none.")]
+    [Described("How long it took to respond to heartbeats; null when this node sent it none.")]
     [property: JsonIgnore(Condition = Never)] LatencyBody? RoundTrip);
 
 internal sealed record HistoryBody(long OldestRevision, long Revision, DateTimeOffset? OldestAt);
@@ -54,7 +54,7 @@ internal sealed record OwnCopyBody(int Incomplete, double CompareEveryMs, CopyPe
 
 internal sealed record PlacedBody(
     string Table, [Described("The partitions that move, or wait to.")] int Unsettled, bool Paused, string[] Warnings,
-    [Described("The partitions of which the leader hears no majority of the holders.")] int Unavailable);
+    [Described("The partitions of which the leader reaches no majority of the owners.")] int Unavailable);
 
 internal sealed record CopyPeerBody(string Node, int Hints, double ComparedAgoMs);
 

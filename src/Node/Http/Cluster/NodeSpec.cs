@@ -12,7 +12,7 @@ internal static class NodeSpec
     private static readonly Parameter _verbose = InQuery("verbose", Bool, "A line for each check.") with { MayBeEmpty = true };
     private static readonly Parameter _exclude =
         InQuery("exclude", ArrayOf(Text),
-            "A check that does not count; may be stated again. An unknown name excludes nothing.");
+            "A check that does not count; may be repeated. An unknown name excludes nothing.");
 
     public static EndpointSpec Get() => new("getNode", "This node's versions, measurements, and settings without secrets.")
     {
@@ -38,7 +38,7 @@ internal static class NodeSpec
         [
             _exclude,
             _verbose,
-            InQuery("leaderless", Bool, "Asks whether it can serve tables without a leader.") with
+            InQuery("leaderless", Bool, "Checks whether it can serve tables without a leader.") with
             {
                 MayBeEmpty = true,
             },
@@ -53,7 +53,7 @@ internal static class NodeSpec
     public static EndpointSpec GetMetrics() => new("getMetrics", "This node's metrics, for a Prometheus server.")
     {
         Description =
-            "Answered whatever the state of the cluster is. As OpenMetrics, with "
+            "Served in any state of the cluster. As OpenMetrics, with "
             + "exemplars, when the request accepts application/openmetrics-text.",
         Parameters = RequestHeaders.OfNode,
         Responses =

@@ -38,7 +38,7 @@ internal static class NodeView
         var stated = call.Query.Take("lines");
         if ((stated is null ? LogRing.Kept : Numbers.Read(stated, 1, LogRing.Kept)) is not { } lines)
         {
-            return call.RefuseAsync(Problem.Malformed("lines", $"lines is a whole number from 1 to {LogRing.Kept}"));
+            return call.RefuseAsync(Problem.Malformed("lines", $"lines is an integer from 1 to {LogRing.Kept}"));
         }
 
         if (call.Query.RefuseRest("lines") is { } problem)

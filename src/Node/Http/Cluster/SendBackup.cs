@@ -74,7 +74,7 @@ internal static class SendBackup
         }
 
         since = Numbers.Read(text, 0, long.MaxValue);
-        return since is null ? Problem.Malformed(Since, "since is no revision: a whole number is expected") : null;
+        return since is null ? Problem.Malformed(Since, "since is not a revision: an integer is expected") : null;
     }
 
     private static Problem? Refuse(RequestOptions options) => options.Condition is { } header

@@ -25,7 +25,7 @@ internal static class ConflictList
             ?? ofPrefix
             ?? (call.Query.Take("limit") is not { } text ? null
                 : Numbers.Read(text, 1, MostRows) is { } stated && (limit = (int)stated) > 0 ? null
-                : Problem.Malformed("limit", $"limit is a whole number from 1 to {MostRows}, not '{text}'"))
+                : Problem.Malformed("limit", $"limit is an integer from 1 to {MostRows}, not '{text}'"))
             ?? call.Query.RefuseRest("table", "prefix", "start", "limit")
             ?? (name.Length == 0 ? Problem.Malformed("table", "table is missing: the name of a shared table, or of one without a leader") : TableChecks.Check("table", name));
         return problem is not null

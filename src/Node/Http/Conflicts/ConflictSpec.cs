@@ -35,14 +35,14 @@ internal static class ConflictSpec
     public static EndpointSpec List() => new(
         "getConflicts",
         "Lists the rows of a shared table, or of one without a leader, that have "
-        + "open conflicts or versions that lost, as the node that answers has them.")
+        + "open conflicts or versions that lost, as the node that responds has them.")
     {
         Parameters =
         [
             InQuery("table", Text, "The table.") with { IsRequired = true },
-            InQuery("prefix", Text, "Only rows whose keys begin so."),
+            InQuery("prefix", Text, "Only rows with this key prefix."),
             InQuery("start", Text, "The key from which to begin."),
-            InQuery("limit", Int.Between(1, ConflictList.MostRows), "The most rows."),
+            InQuery("limit", Int.Between(1, ConflictList.MostRows), "The maximum number of rows."),
             .. RequestHeaders.OfNode,
         ],
         Responses = [new(200, "The rows.", Body.Json(_openConflicts))],

@@ -70,7 +70,7 @@ internal static class FeedParameters
 
         from = Numbers.Read(text, 0, long.MaxValue);
         return from is null
-            ? Problem.Malformed("from", "from is no revision: a whole number is expected, 0 for all rows first")
+            ? Problem.Malformed("from", "from is not a revision: an integer is expected, 0 for all rows first")
             : null;
     }
 
@@ -91,11 +91,11 @@ internal static class FeedParameters
             return Problem.Malformed(
                 HeaderNames.LastEventId,
                 $"Last-Event-ID is of another history: this is {history}, begun from a backup or by a recovery, and may hold other "
-                    + "things under the same revision; begin anew, with from=0 for all rows");
+                    + "things under the same revision; start again, with from=0 for all rows");
         }
 
         return last is null
-            ? Problem.Malformed(HeaderNames.LastEventId, "Last-Event-ID is no revision: send back the id of the last event")
+            ? Problem.Malformed(HeaderNames.LastEventId, "Last-Event-ID is not a revision: send back the id of the last event")
             : null;
     }
 

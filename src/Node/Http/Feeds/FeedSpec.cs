@@ -30,7 +30,7 @@ internal static class FeedSpec
         Required("revision", Long),
         Required("term", Long),
         Required("index", Long),
-        Required("at", Timestamp, "When a leader took the transaction up."),
+        Required("at", Timestamp, "When a leader accepted the transaction."),
         Required("changes", ArrayOf(_change))));
 
     private static readonly Schema _envelope = Named("DebeziumEnvelope", ObjectOf(
@@ -58,14 +58,14 @@ internal static class FeedSpec
                 "from",
                 Amount,
                 "The first revision; one in the future is waited for. 0: every row as it is now first, then "
-                + "every change behind that. Without it and Last-Event-ID, the feed begins with the next change."),
+                + "every change after that. Without it and Last-Event-ID, the feed begins with the next change."),
             InHeader(
                 HeaderNames.LastEventId,
                 Text.Matching("^[0-9]+(@[0-9]+-[0-9a-f]{8})?$"),
-                "The id of the last event that was seen: the feed goes on behind it, whatever from says. One "
-                + "of another history is refused: after a backup was restored, ids are of the new epoch."),
+                "The id of the last event that was seen: the feed continues after it, whatever from says. One "
+                + "of another history is rejected: after a backup was restored, ids are of the new epoch."),
             InQuery("table", Text, "Only changes of this table; kv is the table of /v1/kv."),
-            InQuery("prefix", Text, "Only changes of keys that begin so."),
+            InQuery("prefix", Text, "Only changes of keys with this prefix."),
             InQuery(
                 "op",
                 Text.Examples("insert,update"),
@@ -86,11 +86,11 @@ internal static class FeedSpec
         [
             new(
                 200,
-                "Every event is one transaction, whole but for the changes that the filters leave out, in the order "
+                "Every event is one transaction, complete except for the changes that the filters leave out, in the order "
                 + "of revisions, from this node's own history. Server-Sent Events: event change with the revision as "
                 + "its id (and, from epoch 2 on, with a mark of the history behind it); progress, at least every 10 s, "
                 + "with the revision that the feed has come to; closed, when the reader does not keep up or the node "
-                + "stops, with next, the revision to go on from; error, with a problem, when what comes next was "
+                + "stops, with next, the revision to continue from; error, with a problem, when what comes next was "
                 + "compacted. Lines: the data alone; that of progress, closed and error names itself in a member event.",
                 Body.Of(Text, "text/event-stream").OrLinesOf(OneOf(_changeEvent, _envelope, _notice)).Or(
                     Body.Json(_changeBatch))),

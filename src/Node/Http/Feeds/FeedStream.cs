@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Http.Feeds;
 /// <summary>A feed without an end: events as they come, and from time to time how far it has come.</summary>
 internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
 {
-    private const string Slow = "this reader does not keep up: go on where it ended";
+    private const string Slow = "this reader does not keep up: resume where it ended";
 
     private readonly ChangeHub _hub = call.Api.Feeds;
     private volatile bool _progressIsDue;
@@ -31,7 +31,7 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
             if (_hub.IsStopping)
             {
                 _hub.ClosedStopping.Add();
-                await EndAsync("stopping", "the node stops: go on at another");
+                await EndAsync("stopping", "the node stops: resume at another node");
                 return;
             }
 

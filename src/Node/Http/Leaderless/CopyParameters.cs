@@ -24,7 +24,7 @@ internal static class CopyParameters
             default:
                 var count = CountOf(value);
                 (options.W, options.R) = term == RequestOption.W ? (count, options.R) : (options.W, count);
-                return count is null ? Problem.Malformed(name, $"{name} is a number of copies, from 1 on, or 'majority' or 'all', not '{value}'") : null;
+                return count is null ? Problem.Malformed(name, $"{name} is a number of replicas, from 1 on, or 'majority' or 'all', not '{value}'") : null;
         }
     }
 
@@ -43,7 +43,7 @@ internal static class CopyParameters
     public static Problem? RefuseLease(Call call) => call.Query.Take("lease") is null
         ? null
         : Problem.Malformed(
-            "lease", "lease is of tables with a leader; here a row goes by itself after ttl, as in ttl=30m");
+            "lease", "lease applies only to tables with a leader; here a row goes by itself after ttl, as in ttl=30m");
 
     /// <summary>What the client says of earlier attempts; null when it says nothing.</summary>
     public static Repetition? RepetitionOf(Call call) =>

@@ -8,20 +8,20 @@ namespace RaftCluster.Node.Http.Leaderless;
 /// <summary>Describes the routes about the copies of tables, and where those are.</summary>
 internal static class CopySpec
 {
-    public static EndpointSpec Get() => new("getTableCopies", "Tells what each node has of a table without a leader.")
+    public static EndpointSpec Get() => new("getTableCopies", "Returns what each node has of a table without a leader.")
     {
         Parameters = [CommonSpec.TableName, .. RequestHeaders.OfNode],
-        Responses = [new(200, "The copies.", Body.Json(AnswerJson.Default.CopiesBody))],
+        Responses = [new(200, "The replicas.", Body.Json(AnswerJson.Default.CopiesBody))],
         Problems = [TableAbsent, NotCaughtUp],
     };
 
     public static EndpointSpec Compare() => new(
-        "compareTableCopies", "Compares the copy of the node that answers with every other, and has each get what it lacks.")
+        "compareTableCopies", "Compares the replica of the node that responds with every other, and repairs the differences.")
     {
         Parameters =
         [
             CommonSpec.TableName,
-            InQuery("accept-loss", Bool, "Declares the copies that answer complete afterwards, when a majority of the disks was lost."),
+            InQuery("accept-loss", Bool, "Declares the replicas that respond complete afterwards, when a majority of the disks was lost."),
             .. RequestHeaders.OfNode,
         ],
         Responses = [new(200, "The outcome.", Body.Json(AnswerJson.Default.ComparedBody))],
@@ -29,19 +29,19 @@ internal static class CopySpec
     };
 
     public static EndpointSpec GetPlacement() =>
-        new("getTablePlacement", "Tells where the partitions of a placed table are.")
+        new("getTablePlacement", "Returns where the partitions of a placed table are.")
         {
-            Parameters = [CommonSpec.TableName, InQuery("layout", Bool, "Lists the holders of each partition."),
+            Parameters = [CommonSpec.TableName, InQuery("layout", Bool, "Lists the owners of each partition."),
             .. RequestHeaders.OfNode],
             Responses = [new(200, "The placement.", Body.Json(AnswerJson.Default.PlacementBody))],
             Problems = [TableAbsent, NotCaughtUp],
         };
 
-    public static EndpointSpec GetHolders() => new("getRowHolders", "Tells which members hold a key of a placed table.")
+    public static EndpointSpec GetHolders() => new("getRowHolders", "Returns which members hold a key of a placed table.")
     {
         Parameters = [CommonSpec.TableName, InPath("key", Text, "A key, whether it has a row or not."),
             .. RequestHeaders.OfNode],
-        Responses = [new(200, "The holders.", Body.Json(AnswerJson.Default.HoldersBody))],
+        Responses = [new(200, "The owners.", Body.Json(AnswerJson.Default.HoldersBody))],
         Problems = [TableAbsent, NotCaughtUp],
     };
 
@@ -49,16 +49,16 @@ internal static class CopySpec
         new("loadRows", "Merges rows of a backup into the placed tables that wait for them.")
         {
             Description =
-            "raftctl backup load sends these requests, after a restore with --rows-later. Each can be repeated.",
+            "raftctl backup load sends these requests, after a restore with --rows-later. Each can be retried.",
             Parameters = RequestHeaders.OfLeader,
             Body = Body.Of(Text, "application/octet-stream"),
-            Responses = [new(200, "A majority of each row's holders has it.", Body.Json(AnswerJson.Default.LoadedBody))],
+            Responses = [new(200, "A majority of each row's owners has it.", Body.Json(AnswerJson.Default.LoadedBody))],
             Problems = [TooFewCopies, NotSupported],
         };
 
     public static EndpointSpec Pause() => new("pauseMoves", "Pauses or resumes the moves of partitions.")
     {
-        Description = "Moves that have begun still end. Resuming also ends the wait after a recovery.",
+        Description = "Running moves still finish. Resuming also ends the wait after a recovery.",
         Parameters = RequestHeaders.OfLeader,
         Body = Body.Json(ObjectOf(Required("paused", Bool)).Closed()),
         Responses = [new(200, "It is so.", Body.Json(AnswerJson.Default.PausedBody))],

@@ -31,7 +31,7 @@ internal static class ServedBy
 
     /// <summary>Refuses what a request asks of copies, where there is no table that has none but copies.</summary>
     public static Problem? Refuse(Call call) => Stated(call) is { } term
-        ? Problem.Malformed(term, $"{term} is about the copies of a table without a leader, and this is none; nothing was done")
+        ? Problem.Malformed(term, $"{term} is about the replicas of a table without a leader, and this is none; nothing was done")
         : null;
 
     private static string? Stated(Call call) =>

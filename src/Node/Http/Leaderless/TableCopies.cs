@@ -44,13 +44,13 @@ internal sealed record CopiesBody(string Table, CopyBody[] Copies);
 
 internal sealed record CopyBody(
     string Node,
-    [Described("Whether the node answered.")] bool Answers,
+    [Described("Whether the node responded.")] bool Answers,
     long? Rows,
     [Described("Rows that it remembers as removed.")] long? Deleted,
-    [Described("Whether it has all that it ever acknowledged. Otherwise it answers no reads until the other copies have filled it.")] bool? Complete,
-    [Described("Equal copies have the same hash.")] string? Hash,
-    [Described("Rows that the node which answers keeps for it.")] long Waiting,
-    [Described("Of a placed table: its records of partitions that it does not hold. It brings them to their holders.")]
+    [Described("Whether it has all that it ever acknowledged. Otherwise it serves no reads until the other replicas have filled it.")] bool? Complete,
+    [Described("Equal replicas have the same hash.")] string? Hash,
+    [Described("Rows that the node which responds keeps for it.")] long Waiting,
+    [Described("Of a placed table: its records of partitions that it does not hold. It brings them to their owners.")]
     long? Strays);
 
 [Described(Name = "ComparedCopies")]
@@ -60,5 +60,5 @@ internal sealed record ComparisonBody(
     string Node,
     [Described("Whether the comparison came to its end.")] bool Whole,
     long Rows,
-    [Described("Rows that the node which answers lacked, or had older.")] long Fetched,
+    [Described("Rows that the node which responds lacked, or had older.")] long Fetched,
     [Described("Rows that the other lacked, or had older.")] long Sent);

@@ -117,18 +117,18 @@ internal static class TablePlacement
 [Described(Name = "TablePlacement")]
 internal sealed record PlacementBody(
     string Table,
-    [Described("How many copies a row should have.")] int N,
+    [Described("How many replicas a row should have.")] int N,
     int Partitions,
     [Described("Whether nothing moves, and nothing is left to move.")] bool Settled,
     [Described("The partitions that move now.")] int Moving,
     [Described("The partitions that should move, and have not begun to.")] int Waiting,
-    [Described("The partitions with a holder whose disk is lost or whose member is removed.")] int Degraded,
-    [Described("Whether no moves begin.")] bool Paused,
+    [Described("The partitions with an owner whose disk is lost or whose member is removed.")] int Degraded,
+    [Described("Whether moves are paused.")] bool Paused,
     ShareBody[] Members,
     [Described("What an operator should know, each with its cause.")] string[] Warnings,
-    [Described("The members that hold up moves or a removal: they do not answer, or their disks are low.")]
+    [Described("The members that hold up moves or a removal: they do not respond, or their disks are low.")]
     string[] WaitsFor,
-    [Described("Each partition, if layout=true asks for that.")] PartitionBody[]? Layout);
+    [Described("Each partition, if layout=true requests that.")] PartitionBody[]? Layout);
 
 internal sealed record ShareBody(
     string Node,
@@ -139,18 +139,18 @@ internal sealed record ShareBody(
 
 internal sealed record PartitionBody(
     int Partition, string[] Holders,
-    [Described("The holders after its move; empty when it does not move.")] string[] Next);
+    [Described("The owners after its move; empty when it does not move.")] string[] Next);
 
 [Described(Name = "RowHolders")]
 internal sealed record HoldersBody(
     int Partition,
-    [Described("Rises when the partition's holders change.")] long Step,
+    [Described("Rises when the partition's owners change.")] long Step,
     string[] Holders,
-    [Described("The holders after its move; empty when it does not move.")] string[] Next,
-    [Described("The members that take sloppy writes for absent holders, in their order.")] string[] StandIns);
+    [Described("The owners after its move; empty when it does not move.")] string[] Next,
+    [Described("The members that take sloppy writes for absent owners, in their order.")] string[] StandIns);
 
 [Described(Name = "LoadedRows")]
 internal sealed record LoadedBody([Described("The rows that were of tables which wait for them.")] int Loaded);
 
 [Described(Name = "Moves")]
-internal sealed record PausedBody([Described("Whether no moves of partitions begin.")] bool Paused);
+internal sealed record PausedBody([Described("Whether moves of partitions are paused.")] bool Paused);

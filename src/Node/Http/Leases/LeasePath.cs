@@ -14,7 +14,7 @@ internal static class LeasePath
     {
         var number = Numbers.Read(call.Target.Path[Root.Length..], 1, long.MaxValue);
         id = number ?? 0;
-        return number is null ? Problem.Malformed("id", "id is no lease: a whole number from 1 is expected") : null;
+        return number is null ? Problem.Malformed("id", "id is not a lease: an integer from 1 is expected") : null;
     }
 
     /// <summary>Refuses what makes no sense for a lease or a lock: a condition on a row's tag, an answer before the commit.</summary>

@@ -30,7 +30,7 @@ internal static class LeaseSpec
         Required("rows", Long, "How many rows went with it.")));
 
     public static EndpointSpec Grant() => new(
-        "grantLease", "Makes a lease: rows put on it, and locks taken with it, last as long as somebody keeps it alive.")
+        "grantLease", "Makes a lease: rows put on it, and locks acquired with it, last as long as a client keeps it alive.")
     {
         Parameters = RequestHeaders.OfWrites,
         Body = Body.Json(ObjectOf(
@@ -41,7 +41,7 @@ internal static class LeaseSpec
     };
 
     public static EndpointSpec List() =>
-        new("listLeases", "Lists the leases, in the order of their ids as text; the leader answers.")
+        new("listLeases", "Lists the leases, in the order of their ids as text; the leader responds.")
         {
             Parameters =
         [
@@ -56,7 +56,7 @@ internal static class LeaseSpec
             Problems = [CommitTimeout],
         };
 
-    public static EndpointSpec Get() => new("readLease", "Tells what is left of a lease and what is on it; the leader answers.")
+    public static EndpointSpec Get() => new("readLease", "Returns what is left of a lease and what is on it; the leader responds.")
     {
         Parameters = [_id, .. RequestHeaders.OfLeader],
         Responses = [new(200, "The lease.", Body.Json(AnswerJson.Default.LeaseStateBody)) { IsTypedForHead = true }],
@@ -65,7 +65,7 @@ internal static class LeaseSpec
 
     public static EndpointSpec Keep() => new(
         "keepLease",
-        "A keep-alive: the lease has a full term from before the request reached "
+        "A keep-alive: the lease has a full TTL from before the request reached "
         + "the leader, which proves that it leads by a round begun after that.")
     {
         Description = "It is not logged.",
@@ -76,7 +76,7 @@ internal static class LeaseSpec
 
     public static EndpointSpec End() => new(
         "endLease",
-        "Ends a lease: its rows are removed, the locks it held pass on, the places it kept in queues are given up; all in one revision.")
+        "Ends a lease: its rows are removed, its locks go to the next waiters, and it leaves all lock queues; all in one revision.")
     {
         Parameters = [_id, .. RequestHeaders.OfWrites],
         Responses = [new(200, "It has ended.", Body.Json(_leaseEnded), Replayed)],

@@ -21,13 +21,13 @@ internal static class ReadLeases
         var first = start is null ? null : Numbers.Read(start, 1, long.MaxValue);
         if (start is not null && first is null)
         {
-            return call.RefuseAsync(Problem.Malformed("start", "start is no lease: a whole number from 1 is expected"));
+            return call.RefuseAsync(Problem.Malformed("start", "start is not a lease: an integer from 1 is expected"));
         }
 
         if ((limit is null ? LeaseListing.MostAtOnce : Numbers.Read(limit, 1, LeaseListing.MostAtOnce)) is not { } most)
         {
             return call.RefuseAsync(
-                Problem.Malformed("limit", $"limit is a whole number from 1 to {LeaseListing.MostAtOnce}"));
+                Problem.Malformed("limit", $"limit is an integer from 1 to {LeaseListing.MostAtOnce}"));
         }
 
         if (ids is null)

@@ -31,11 +31,11 @@ internal static class LockSpec
         Required("released", Exactly(true))));
 
     public static EndpointSpec List() => new(
-        "listLocks", "Lists the locks that are held, and those that guard keys while nobody holds them, by name.")
+        "listLocks", "Lists the locks that are held, and those that guard keys while not held, by name.")
     {
         Parameters =
         [
-            InQuery("prefix", Text, "Only names that begin so."),
+            InQuery("prefix", Text, "Only names with this prefix."),
             InQuery("start", Text, "From this name on: next of the page before."),
             InQuery("limit", Int.Between(1, ReadLocks.MostAtOnce).Default(ReadLocks.MostAtOnce), "How many at most."),
             .. RequestHeaders.OfReads,
@@ -44,23 +44,23 @@ internal static class LockSpec
         Problems = [CommitTimeout],
     };
 
-    public static EndpointSpec Get() => new("readLock", "Tells who holds a lock, who waits for it, and which keys it guards.")
+    public static EndpointSpec Get() => new("readLock", "Returns who holds a lock, who waits for it, and which keys it guards.")
     {
         Parameters = [_name, .. RequestHeaders.OfReads],
         Responses = [new(200, "The lock.", Body.Json(AnswerJson.Default.LockStateBody)) { IsTypedForHead = true }],
         Problems = [Absent, CommitTimeout],
     };
 
-    public static EndpointSpec Acquire() => new("acquireLock", "Takes a lock, or waits for it in a fair queue.")
+    public static EndpointSpec Acquire() => new("acquireLock", "Acquires a lock, or waits for it in a fair queue.")
     {
         Description =
             "fence grows with every holding: send it as Raft-Fence with what is written under the lock. The holding lasts as long as "
-            + "its lease: PUT /v1/leases/{lease} keeps it. The place in the queue is replicated: the open request keeps it, and when "
-            + "the connection or a node fails, the same owner asks again and goes on from there. A request that ends unserved gives it "
-            + "up: at once when its wait is over, a second later when its client has left. To ask again for a lock that the same owner "
-            + "holds is a keep-alive: the holding has its full time from then on, by the ttl that it began with, which the answer "
-            + "says. Under an Idempotency-Key a lock is taken once: sent again, the request is answered 200 as long as that holding "
-            + "lasts, and 409 after that, held or, when nobody holds the lock, conflict. A refused request is tried again.",
+            + "its lease: PUT /v1/leases/{lease} keeps it. The position in the queue is replicated: the open request keeps it, and when "
+            + "the connection or a node fails, the same owner retries and continues from there. A request that ends unserved gives it "
+            + "up: at once when its wait times out, a second later when its client has left. Requesting a lock that the same owner "
+            + "holds is a keep-alive: the holding has its full time from then on, by the ttl that it began with, which the response "
+            + "says. Under an Idempotency-Key a lock is acquired once: sent again, the request returns 200 as long as that holding "
+            + "lasts, and 409 after that, held or, when the lock is not held, conflict. A rejected request is tried again.",
         Parameters =
         [
             _name,
@@ -73,17 +73,17 @@ internal static class LockSpec
                 "wait",
                 Period,
                 $"How long to wait for it when another holds it, up to {Duration.Format(RequestOptions.LongestWait)}; "
-                + "without, the answer comes at once. The commit has a time limit of its own."),
+                + "without, the response comes at once. The commit has a time limit of its own."),
             InQuery(
                 "owner",
                 Text,
                 $"The owner's name: up to {LeaseRecord.MaximumOwnerLength} bytes. A request under the same name finds "
-                + "the lock, or its place in the queue. Without, the node makes a name, or takes the Idempotency-Key."),
+                + "the lock, or its position in the queue. Without, the node makes a name, or takes the Idempotency-Key."),
             InQuery(
                 "guard",
                 ArrayOf(Text),
                 "Keys that begin with this can be written only with the fence of this lock's "
-                + $"present holder, until the guard is dropped; may be stated up to {LockRequests.MostGuards} times."),
+                + $"present holder, until the guard is dropped; may be specified up to {LockRequests.MostGuards} times."),
             InQuery("guard-table", Text.Default(TableNames.KeyValue), "The table of those keys."),
             .. RequestHeaders.OfWrites,
         ],

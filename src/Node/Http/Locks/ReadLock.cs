@@ -34,7 +34,7 @@ internal static class ReadLock
 }
 
 [Described(
-    "owner, lease and since are absent when nobody holds it; fence is then the last one given.", Name = "LockState")]
+    "owner, lease and since are absent when it is not held; fence is then the last one given.", Name = "LockState")]
 internal sealed record LockStateBody(
     string Name,
     string? Owner,

@@ -20,7 +20,7 @@ internal static class ReadLocks
         var problem = call.Query.TakeBound("prefix", out var prefix) ?? call.Query.TakeBound("start", out start);
         var limit = call.Query.Take("limit") is { } text ? Numbers.Read(text, 1, MostAtOnce) : MostAtOnce;
         problem = problem
-            ?? (limit is null ? Problem.Malformed("limit", $"limit is a whole number from 1 to {MostAtOnce}") : null)
+            ?? (limit is null ? Problem.Malformed("limit", $"limit is an integer from 1 to {MostAtOnce}") : null)
             ?? call.Query.RefuseRest(_parameters)
             ?? LeasePath.RefuseOptions(call.Options);
         return problem is not null ? call.RefuseAsync(problem) : ReadPath.RunAsync(call, new LockListing(prefix ?? [], start ?? [], (int)limit!.Value));
@@ -47,7 +47,7 @@ internal sealed record LockListBody(
     IEnumerable<ListedLockBody> Items,
     [Described("start of the next page; absent on the last one.")] string? Next);
 
-[Described("owner, lease and since are absent when nobody holds it.")]
+[Described("owner, lease and since are absent when it is not held.")]
 internal sealed record ListedLockBody(
     string Name,
     string? Owner,

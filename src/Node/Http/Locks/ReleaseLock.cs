@@ -25,7 +25,7 @@ internal static class ReleaseLock
         if (call.Query.Take("fence") is { } fence)
         {
             number = Numbers.Read(fence, 1, long.MaxValue) ?? 0;
-            problem ??= number == 0 ? Problem.Malformed("fence", "fence is no fence: a whole number from 1 is expected") : null;
+            problem ??= number == 0 ? Problem.Malformed("fence", "fence is not a fence: an integer from 1 is expected") : null;
         }
 
         var unclear = call.Query.TakeSwitch("force", out var force);

@@ -36,7 +36,7 @@ internal static class CommonSpec
     public static readonly Parameter N = InQuery(
         "n",
         OneOf(Int.AtLeast(1), Words("all")),
-        "Of a table without a leader: how many copies the client counts on. Any other number than that of the voters is refused.")
+        "Of a table without a leader: how many replicas the client counts on. Any other number than that of the voters is rejected.")
         .SharedAs("N");
 
     public static readonly Field Key64 = Optional("key64", Base64, Key64Text);
@@ -48,7 +48,7 @@ internal static class CommonSpec
     public static readonly Schema Written = Named("Written", ObjectOf(
         Required("revision", Long),
         Required("version", Long),
-        Optional("lease", Long, "The lease the row is on, when the request asked for one."),
+        Optional("lease", Long, "The lease the row is on, when the request requested one."),
         Optional("sums", ArrayOf(Number), "Of steps that add: each sum with its step, as far as the node knows it."),
         Created,
         Expires));

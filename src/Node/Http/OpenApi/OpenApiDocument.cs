@@ -6,18 +6,18 @@ namespace RaftCluster.Node.Http.OpenApi;
 internal static class OpenApiDocument
 {
     private static readonly string _introduction =
-        "A replicated row store. Any node takes any request: a follower forwards a write to the leader, and answers a read itself "
-        + "once its own copy is fresh enough.\n\n"
+        "A replicated row store. Any node accepts any request: a follower forwards a write to the leader, and serves a read itself "
+        + "once its local replica is fresh enough.\n\n"
         + "Every request header that begins with Raft-, and If-Match, If-None-Match and Idempotency-Key, may also be a query parameter: "
-        + "the name in lower case, without Raft-. Stated in both ways, a value that is not known, a parameter that the resource does "
-        + "not have, or a Raft- header that nobody knows: each is 400 and names the field. In query parameters + is a space.\n\n"
+        + "the name in lower case, without Raft-. Specified in both ways, a value that is not known, a parameter that the resource does "
+        + "not have, or a Raft- header that is unknown: each is 400 and names the field. In query parameters + is a space.\n\n"
         + "Any request may carry traceparent and tracestate (W3C Trace Context). Traces and the audit log record User-Agent. "
         + "A body with a Content-Encoding other than identity is 415. Where no token is needed, Host, X-Forwarded-Host, Origin and the "
         + "Sec-Fetch- headers decide whether a request comes from a foreign web page, which is 403. Raft-Forwarded-By and Raft-Caller "
         + "are for nodes alone.\n\n"
-        + "An answer that the leader gave for another node carries the leader's headers, but Raft-Node and Raft-Role are of the node "
+        + "A response that the leader gave for another node carries the leader's headers, but Raft-Node and Raft-Role are of the node "
         + "that the client talks to.\n\n"
-        + "A request that is no HTTP (a malformed request line or header, NUL in the path) is answered 400, 414 or 431 by the server "
+        + "A request that is no HTTP (a malformed request line or header, NUL in the path) gets 400, 414 or 431 by the server "
         + $"underneath, without a body. An address of more than {Dispatcher.LongestAddress:N0} bytes is 414 too.";
 
     /// <summary>The document of these routes, as JSON.</summary>
@@ -42,7 +42,7 @@ internal static class OpenApiDocument
         {
             ["type"] = "http",
             ["scheme"] = "bearer",
-            ["description"] = "A token, where nodes were started with --admin-token-file. Nobody needs one elsewhere.",
+            ["description"] = "A token, where nodes were started with --admin-token-file. Otherwise no token is needed.",
         };
         return DocumentWriter.Write(document, new() { ["securitySchemes"] = new Map { ["token"] = token } });
     }

@@ -40,7 +40,7 @@ internal static class ProblemSpec
         Optional("hash", Hex(32).OrNull(), "With out-of-step: the first half of that upload's SHA-256."),
         Optional("disks", ArrayOf(ObjectOf(
             Required("node", Text),
-            Optional("folder", Text, "The node's data folder; absent when the answering node does not know it."),
+            Optional("folder", Text, "The node's data folder; absent when the responding node does not know it."),
             Required("free", Long, "Its free bytes."),
             Optional("needed", Long, "How many bytes a write that grows needs to be free: the reserve, and what rewriting files takes.")))
             .Described("With disk-full: the disks that are low.")))
@@ -85,11 +85,11 @@ internal static class ProblemSpec
         Held => "holder, fence and since describe the holding.",
         Conflict => "The detail says why: for example, there is no number to add to, or no object to merge into.",
         TableConflict => "The detail says why, and names the column if one is the cause.",
-        LeaderNotChanged => "The outcome is unknown when the named node did not answer.",
+        LeaderNotChanged => "The outcome is unknown when the named node did not respond.",
         ChangeInProgress or LearnerBehind => "The request may be sent again.",
         CommitTimeout or CopiesTimeout => "The outcome is unknown: the write may be applied now, later, or never.",
         DurabilityTimeout => "The write is applied.",
-        DiskFull => "Reads, deletes and POST /v1/compact still work, and writes go on once there is room.",
+        DiskFull => "Reads, deletes and POST /v1/compact still work, and writes resume once there is free space.",
         _ => null,
     };
 

@@ -18,14 +18,14 @@ internal static class RequestHeaders
     public static readonly Parameter Session = Term(
         HeaderNames.Session,
         Text,
-        "The token of the last answer. With Raft-Consistency: session the node waits until it "
+        "The token of the last response. With Raft-Consistency: session the node waits until it "
         + "has applied what the session saw; without a token such a read is served at once. A "
         + "malformed token, or one of another cluster or epoch, is 400 on every request.");
 
     public static readonly Parameter MaxStaleness = Term(
         HeaderNames.MaxStaleness,
         Period.Examples("500ms", "5s"),
-        "With Raft-Consistency: bounded, how far behind the leader the answer may be; required there, and 400 with session or local.");
+        "With Raft-Consistency: bounded, how far behind the leader the response may be; required there, and 400 with session or local.");
 
     public static readonly Parameter Wait = Term(
         HeaderNames.Wait,
@@ -36,20 +36,20 @@ internal static class RequestHeaders
     public static readonly Parameter Fallback = Term(
         HeaderNames.Fallback,
         Words("leader", "fail").Default("leader"),
-        "A node that can't become fresh in time can let the leader answer (it tries by "
-        + "itself for half of the wait, at most a second, first), or answer 503 not-caught-up.");
+        "A node that can't become fresh in time can let the leader respond (it tries by "
+        + "itself for half of the wait, at most a second, first), or return 503 not-caught-up.");
 
     public static readonly Parameter Durability = Term(
         HeaderNames.Durability,
         WordsOf<Durability>(HttpCodes.Text).Default("quorum"),
-        "When a write is answered: quorum, when a majority has it on disk; all, when every voter has (504 durability-timeout "
+        "When a write is acknowledged: quorum, when a majority has it on disk; all, when every voter has (504 durability-timeout "
         + "with outcome applied when that does not happen in time); leader, when the leader has (202, and it may be lost).",
         Overloaded, CommitTimeout, DurabilityTimeout);
 
     public static readonly Parameter Forward = Term(
         HeaderNames.Forward,
         Words("never"),
-        "never: a node that would forward the request answers 307 with the leader's address instead.",
+        "never: a node that would forward the request returns 307 with the leader's address instead.",
         NoLeader);
 
     public static readonly Parameter IfMatch = Term(
@@ -70,14 +70,14 @@ internal static class RequestHeaders
         Text.Examples("jobs;17"),
         "Locks that the writer holds: a lock's name, percent-encoded as in a path, and its fence, as in jobs;17; several with "
         + "commas, or the header again. Checked when the write is applied: a lock that is not held with that fence is 412 fenced, "
-        + "and so is a write to keys that a lock guards without its fence. As a parameter it may be stated again and again.",
+        + "and so is a write to keys that a lock guards without its fence. As a parameter it may be repeated.",
         Fenced);
 
     public static readonly Parameter IdempotencyKey = Term(
         HeaderNames.IdempotencyKey,
         Text.Matching("^[ -~]+$").Between(1, CallerOptions.LongestIdempotencyKey),
-        "A name for this write, of ASCII: its outcome is kept with the rows, also a refusal, and the same "
-        + "write sent again is answered with it (Raft-Replayed: true), whoever leads by then (a repeated "
+        "A name for this write, of ASCII: its outcome is kept with the rows, also a rejection, and the same "
+        + "write sent again gets that response (Raft-Replayed: true), even after a leader change (a retried "
         + "request for a lock gets the lock's present state); another write under the same name is 422. Kept "
         + "for 24 h and for the newest 2,000,000 of them, if the node's options don't say otherwise.",
         IdempotencyKeyReused);
@@ -85,22 +85,22 @@ internal static class RequestHeaders
     public static readonly Parameter W = Term(
         HeaderNames.W,
         _copies,
-        "Of a table without a leader: how many disks must have a write before the answer. "
-        + "A majority of the copies when neither the request nor the table says otherwise.",
+        "Of a table without a leader: how many disks must have a write before the response. "
+        + "A majority of the replicas when neither the request nor the table says otherwise.",
         TooFewCopies, CopiesTimeout);
 
     public static readonly Parameter R = Term(
         HeaderNames.R,
         _copies,
-        "Of a table without a leader: how many copies must answer a read. "
+        "Of a table without a leader: how many replicas must respond to a read. "
         + "A majority when neither the request nor the table says otherwise.",
         TooFewCopies);
 
     public static readonly Parameter Sloppy = Term(
         HeaderNames.Sloppy,
         Words("true", "false"),
-        "Of a table without a leader: whether fewer copies are enough when the others "
-        + "are out of reach, one at least. Raft-Copies tells how many there were.");
+        "Of a table without a leader: whether fewer replicas are enough when the others "
+        + "are unreachable, one at least. Raft-Copies reports how many there were.");
 
     public static readonly Parameter Resolve = Term(
         HeaderNames.Resolve,
@@ -113,8 +113,8 @@ internal static class RequestHeaders
     public static readonly Parameter Site = Term(
         HeaderNames.Site,
         WordsOf<SiteChoice>(),
-        "Of a shared table whose rows are each written at one site: whether that site answers (home), or "
-        + "the one that was asked (here). Writes go home, and reads are answered here, unless it is stated.",
+        "Of a shared table whose rows are each written at one site: whether that site responds (home), or "
+        + "the one that received the request (here). Writes go home, and reads are served here, unless it is specified.",
         NotHome);
 
     /// <summary>Those of a read that any node answers once it is fresh enough.</summary>

@@ -10,15 +10,15 @@ internal static class ResponseHeaders
     public static readonly Header[] OfAll =
     [
         Header.Common(HeaderNames.Session, Text, "A token of how far this session has seen: never older than the one that was sent."),
-        Header.Common(HeaderNames.Revision, Long, "The revision that the answer shows or made; on errors, the node's."),
+        Header.Common(HeaderNames.Revision, Long, "The revision that the response shows or made; on errors, the node's."),
         Header.Common(HeaderNames.Term, Long, "The term."),
-        Header.Common(HeaderNames.Node, Text, "The node that the client talks to, also when the leader answered."),
+        Header.Common(HeaderNames.Node, Text, "The node that the client talks to, also when the leader responded."),
         Header.Common(HeaderNames.Leader, Text, "The leader's id; absent while none is known."),
         Header.Common(HeaderNames.Role, WordsOf<Role>(HttpCodes.Text), "The role of Raft-Node."),
         Header.Common(
             HeaderNames.Staleness,
             Amount,
-            "How far behind the leader the answer is at most, in milliseconds: 0 for "
+            "How far behind the leader the response is at most, in milliseconds: 0 for "
             + "linearizable reads and for writes; absent while nothing is known."),
     ];
 
@@ -48,7 +48,7 @@ internal static class ResponseHeaders
     public static readonly Header Replayed = Header.Common(
         HeaderNames.Replayed,
         Words("true"),
-        "true: the write was done before under this idempotency key, and this is the answer it got then.");
+        "true: the write was done before under this idempotency key, and this is the response it got then.");
 
     public static readonly Header Copies = Header.Common(
         HeaderNames.Copies,
@@ -68,7 +68,7 @@ internal static class ResponseHeaders
         Header.Common(
             HeaderNames.Ttl,
             Long.AtLeast(0),
-            "Of a row that expires: the milliseconds that are left. Absent when the leader does not tell those of a "
+            "Of a row that expires: the milliseconds that are left. Absent when the leader does not report those of a "
             + "lease.");
 
     public static readonly Header OpenVersions = Header.Common(

@@ -54,7 +54,7 @@ internal struct QueryParameters
 
             if (!_lists.Contains(name) && parameters.Has(name))
             {
-                return Problem.Malformed(name, $"{name} is stated twice");
+                return Problem.Malformed(name, $"{name} is specified twice");
             }
 
             parameters._parameters.Add(new Parameter(name, value ?? "", bytes));

@@ -78,7 +78,7 @@ internal sealed class RequestOptions : CallerOptions
             RequestOption.OfAnswers => null,
             RequestOption.IfMatch or RequestOption.IfNoneMatch or RequestOption.Fence =>
                 Set(term, name, string.Join(',', values.ToArray())),
-            _ => Problem.Malformed(name, $"{name} is stated twice"),
+            _ => Problem.Malformed(name, $"{name} is specified twice"),
         };
     }
 
@@ -102,7 +102,7 @@ internal sealed class RequestOptions : CallerOptions
         // A node that forwards states in the header what is left of the wait that the parameter asked for.
         return (true, IsForwarded
             ? null
-            : Problem.Malformed(name, $"{name} is stated twice: as a parameter and as {parameter.Header}"));
+            : Problem.Malformed(name, $"{name} is specified twice: as a parameter and as {parameter.Header}"));
     }
 
     /// <summary>A fence without a name is a lock's own parameter, and means that lock.</summary>
@@ -202,7 +202,7 @@ internal sealed class RequestOptions : CallerOptions
     {
         if (!SessionToken.TryParse(value, out var token))
         {
-            return Problem.Malformed(name, $"{name} holds no session token: send back what an answer's Raft-Session held");
+            return Problem.Malformed(name, $"{name} holds no session token: send back the Raft-Session of a response");
         }
 
         if (_history.Check(token) is { } foreign)
@@ -267,7 +267,7 @@ internal sealed class RequestOptions : CallerOptions
     {
         if (IfMatch is not null && IfNoneMatch is not null)
         {
-            return Problem.Malformed(HeaderNames.IfNoneMatch, "If-Match and If-None-Match are both stated: one condition at a time");
+            return Problem.Malformed(HeaderNames.IfNoneMatch, "If-Match and If-None-Match are both specified: one condition at a time");
         }
 
         var bounded = (_stated & (1u << (int)RequestOption.MaxStaleness)) != 0;

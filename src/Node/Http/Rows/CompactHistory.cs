@@ -73,7 +73,7 @@ internal static class CompactHistory
 internal sealed record CompactedBody(
     long Revision,
     [Described(
-        "The oldest revision that can be read: the one asked for, or a later one if history was dropped further "
+        "The oldest revision that can be read: the one requested, or a later one if history was dropped further "
         + "before.")]
     long OldestRevision,
     [Described("The subscriptions that still need older history: it stopped there.")] IReadOnlyList<string>? HeldBy);

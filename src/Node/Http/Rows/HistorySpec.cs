@@ -23,7 +23,7 @@ internal static class HistorySpec
                 "raise",
                 Bool.Default(false),
                 "With a revision that has not happened yet: it happens now, without a change, and those in between never do. "
-                + "Clients that kept a revision of another store, and go on from there, are then told that it was "
+                + "Clients that kept a revision of another store, and continue from there, are then notified that it was "
                 + "compacted."),
             Optional("force", Bool.Default(false), "Drops history that subscriptions hold too. They are lost then."))
             .Closed().Between(1, 3)),
@@ -39,16 +39,16 @@ internal static class HistorySpec
     public static EndpointSpec BackUp() => new("snapshot", "A backup of this node's rows as one stream.")
     {
         Description =
-            "With all that was acknowledged before the request, unless it asks for less (Raft-Consistency). It "
-            + "is never passed on to another node: ask a follower to spare the leader. "
+            "With all that was acknowledged before the request, unless it requests less (Raft-Consistency). It "
+            + "is never forwarded to another node: call a follower to spare the leader. "
             + "docs/internals/formats/backup.md has the format. "
-            + "Without its end, or the digest behind it, it is not whole.",
+            + "Without its end, or the digest behind it, it is incomplete.",
         Parameters =
         [
             InQuery(
                 "since",
                 Amount,
-                "An increment: the changes since this revision, to go on top of a backup that "
+                "An increment: the changes since this revision, to apply on top of a backup that "
                 + "reaches it. It must be one that can still be read (oldestRevision), or 0."),
             RequestHeaders.Consistency, RequestHeaders.Session, RequestHeaders.MaxStaleness, RequestHeaders.Wait,
         ],

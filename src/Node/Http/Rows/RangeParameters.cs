@@ -121,7 +121,7 @@ internal static class RangeParameters
         }
 
         limit = (int?)Numbers.Read(text, 1, MostLimit);
-        return limit is null ? Problem.Malformed("limit", $"limit is a whole number from 1 to {MostLimit}, not '{text}'") : null;
+        return limit is null ? Problem.Malformed("limit", $"limit is an integer from 1 to {MostLimit}, not '{text}'") : null;
     }
 
     private static Problem? ReadAfter(in QueryParameters query, out PageToken? after)
@@ -134,7 +134,7 @@ internal static class RangeParameters
 
         var sound = PageToken.TryParse(text, out var token);
         after = token;
-        return sound ? null : Problem.Malformed("after", "after holds no page token: send back what an answer's next held");
+        return sound ? null : Problem.Malformed("after", "after holds no page token: send back the 'next' of a response");
     }
 
     private static Problem? ReadFilters(in QueryParameters query, string table, out ImmutableArray<Where> filters)
@@ -157,7 +157,7 @@ internal static class RangeParameters
         }
 
         filters = read.DrainToImmutable();
-        return filters.Length <= MostFilters ? null : Problem.Malformed("where", $"where is stated more than {MostFilters} times");
+        return filters.Length <= MostFilters ? null : Problem.Malformed("where", $"where is specified more than {MostFilters} times");
     }
 
     private static ulong HashOf(

@@ -11,10 +11,10 @@ internal static class RangeSpec
 {
     private static readonly Parameter[] _selection =
     [
-        InQuery("prefix", Text, "Rows whose key begins so; excludes start and end."),
+        InQuery("prefix", Text, "Rows with this key prefix; excludes start and end."),
         InQuery("start", Text, "The first key."),
         InQuery("end", Text, "The first key that is not meant; not before start."),
-        InQuery("limit", Int.Between(1, RangeParameters.MostLimit), "The most rows in the answer; without it every row is streamed."),
+        InQuery("limit", Int.Between(1, RangeParameters.MostLimit), "The maximum number of rows in the response; without it every row is streamed."),
         InQuery("after", Text, "The next of the page before. Shows the same revision; good only with the query it came from, limit aside."),
         InQuery("keys", Bool.Default(false), "true: without values and content types."),
         InQuery("count", Bool.Default(false), "true: the number of rows alone; not with limit or after."),
@@ -75,7 +75,7 @@ internal static class RangeSpec
         Responses = [Page(_rows, _item)],
     };
 
-    public static EndpointSpec Delete() => new("deleteRows", "Removes every row whose key begins so, in one revision.")
+    public static EndpointSpec Delete() => new("deleteRows", "Removes every row with this key prefix, in one revision.")
     {
         Parameters = [.. _removal, .. RequestHeaders.OfWrites],
         Responses = [new(200, "The rows were removed.", Body.Json(_deletedRows), Replayed), CommonSpec.Accepted],
@@ -85,23 +85,23 @@ internal static class RangeSpec
     public static EndpointSpec GetInTable() => new("getTableRows", "Reads the rows of a range, in a table.")
     {
         Description =
-            "The table kv answers as /v1/kv does: its values are no JSON objects. A table without a leader sends no Raft-Next: read its pages as JSON.",
+            "The table kv responds as /v1/kv does: its values are no JSON objects. A table without a leader sends no Raft-Next: read its pages as JSON.",
         Parameters =
         [
             CommonSpec.TableName,
             InQuery(
                 "where",
                 ArrayOf(Text.Examples("age:gt:30")).AtMost(RangeParameters.MostFilters),
-                "A filter on a column, column:op:value, op being eq, ne, lt, le, gt or ge; may be stated again and again, "
+                "A filter on a column, column:op:value, op being eq, ne, lt, le, gt or ge; may be repeated, "
                 + "and all must hold. The column decides what the value is: text for strings, JSON for others; null is null "
-                + "and text in double quotes is a string everywhere; where any type may stand, what is no JSON is text."),
+                + "and text in double quotes is a string everywhere; where any type may stand, what is not JSON is text."),
             .. _selection, CommonSpec.Revision, .. RequestHeaders.OfReads, RequestHeaders.R, RequestHeaders.Sloppy, CommonSpec.N,
         ],
         Responses = [Page(_jsonRows, _jsonItem)],
         Problems = [TableAbsent],
     };
 
-    public static EndpointSpec DeleteInTable() => new("deleteTableRows", "Removes every row whose key begins so, in one revision.")
+    public static EndpointSpec DeleteInTable() => new("deleteTableRows", "Removes every row with this key prefix, in one revision.")
     {
         Parameters = [CommonSpec.TableName, .. _removal, .. RequestHeaders.OfWrites],
         Responses = [new(200, "The rows were removed.", Body.Json(_deletedRows), Replayed), CommonSpec.Accepted],
@@ -111,7 +111,7 @@ internal static class RangeSpec
     private static Response Page(Schema rows, Schema item) => new(
         200,
         "The rows, all of one revision. Accept: application/x-ndjson makes it one item a line; with a limit, the "
-        + "header Raft-Next then holds the next page's token. An answer that ends early ends without its last chunk.",
+        + "header Raft-Next then holds the next page's token. A response that ends early ends without its last chunk.",
         Body.Json(OneOf(rows, _count)).OrLinesOf(item),
         Next);
 }

@@ -14,7 +14,7 @@ internal static class RowSpec
     private static readonly Parameter _key = InPath(
         "key",
         Text.AtLeast(1),
-        $"1 to {FieldLimits.MaximumKeyLength:N0} bytes of UTF-8, of kv any bytes that the address has room "
+        $"1 to {FieldLimits.MaximumKeyLength:N0} bytes of UTF-8, of kv any bytes that the address has space "
         + "for: the percent-decoded rest of the path, taken from the request as it was sent. It may hold "
         + "slashes (%2F and / mean the same key) and dot segments (nothing is normalised); NUL can't be sent.")
         .SharedAs("Key");
@@ -22,8 +22,8 @@ internal static class RowSpec
     private static readonly Parameter _ttl = InQuery(
         "ttl",
         Period,
-        "Puts the row on a lease made for it, of 100ms to 365d, whose id the answer tells: without PUT "
-        + "/v1/leases/{id} the row goes when that time is over. It also goes, as a lease, with its last row.");
+        "Puts the row on a lease made for it, of 100ms to 365d, whose id the response contains: without PUT "
+        + "/v1/leases/{id} the row goes when that time has passed. It also goes, as a lease, with its last row.");
 
     private static readonly Parameter _onLease = InQuery(
         "lease",
@@ -168,7 +168,7 @@ internal static class RowSpec
     public static EndpointSpec PatchInTable() => new("patchTableRow", "Merges JSON into a row (RFC 7396).")
     {
         Description =
-            "The media type must be stated. A merged row without a leader also takes a list of steps, which happen "
+            "The media type must be specified. A merged row without a leader also takes a list of steps, which happen "
             + "together. "
             + "Without a body it moves the expiry of a row without a leader, and writes no value.",
         Parameters =
@@ -205,7 +205,7 @@ internal static class RowSpec
 
     private static Response AcceptedOr(Schema sloppy, params Header[] headers) => new(
         202,
-        $"{CommonSpec.Accepted.Description} Or Raft-Sloppy: fewer copies have the write than were asked for.",
+        $"{CommonSpec.Accepted.Description} Or Raft-Sloppy: fewer replicas have the write than were requested.",
         Body.Json(OneOf(CommonSpec.Acceptance, sloppy)),
         [.. CommonSpec.Accepted.Headers, ETag, WriteCount, Copies, StandIns, Context, .. headers]);
 }

@@ -23,6 +23,6 @@ internal abstract class RowsRead : GatedRead
 
         var number = Numbers.Read(text, 1, long.MaxValue);
         revision = number;
-        return number is null ? Problem.Malformed("rev", "rev is no revision: a whole number from 1 is expected") : null;
+        return number is null ? Problem.Malformed("rev", "rev is not a revision: an integer from 1 is expected") : null;
     }
 }

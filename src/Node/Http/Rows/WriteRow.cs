@@ -167,7 +167,7 @@ internal static class WriteRow
         var (ttl, id) = (call.Query.Take("ttl"), call.Query.Take("lease"));
         if (ttl is not null && id is not null)
         {
-            return Problem.Malformed("lease", "ttl and lease are both stated: a new lease or one that is there?");
+            return Problem.Malformed("lease", "ttl and lease are both specified: use either a new lease or an existing one");
         }
 
         if (ttl is not null)
@@ -179,6 +179,6 @@ internal static class WriteRow
 
         var number = id is null ? 0 : Numbers.Read(id, 1, long.MaxValue);
         lease = new LeaseChoice(number ?? 0, 0);
-        return number is null ? Problem.Malformed("lease", "lease is no lease: a whole number from 1 is expected") : null;
+        return number is null ? Problem.Malformed("lease", "lease is not a lease: an integer from 1 is expected") : null;
     }
 }

@@ -38,7 +38,7 @@ internal sealed record HomeAnswer(int Status, byte[] Body, HomeOutcome Outcome, 
             ? Numbers.Read(answer.Headers.ETag?.Tag.Trim('"') ?? "", 1, long.MaxValue)
             : null;
         return new HomeAnswer(
-            (int)answer.StatusCode, body, outcome, $"which answers {(int)answer.StatusCode} {answer.ReasonPhrase}")
+            (int)answer.StatusCode, body, outcome, $"which returns {(int)answer.StatusCode} {answer.ReasonPhrase}")
         {
             ContentType = type?.ToString(),
             Location = answer.Headers.Location?.OriginalString,
@@ -73,7 +73,7 @@ internal sealed record HomeAnswer(int Status, byte[] Body, HomeOutcome Outcome, 
         if (Parse(Body) is not { } json)
         {
             // Something else than a node answered, and may have passed the write on.
-            return new HomeReply(HomeOutcome.Unanswered, "and no node answered");
+            return new HomeReply(HomeOutcome.Unanswered, "and no node responded");
         }
 
         var parts = PartsOf(json).ToList();

@@ -94,7 +94,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
             return new HomeReply(HomeOutcome.Unsent, "to which this restored site does not talk yet");
         }
 
-        var why = "it does not answer in time";
+        var why = "it does not respond in time";
         var client = call.Api.Sites!.Client;
         var isWrite = !HttpMethods.IsGet(method) && !HttpMethods.IsHead(method);
         foreach (var url in client.AddressesOf(site).TakeWhile(_ => !deadline.IsOver))
@@ -119,7 +119,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
                 if (answer.StatusCode is HttpStatusCode.Unauthorized or HttpStatusCode.Forbidden)
                 {
                     // The client's token was good for this here: what lacks is this site's own.
-                    return new HomeReply(HomeOutcome.Unsent, "which refuses this one's token: see --site-tokens");
+                    return new HomeReply(HomeOutcome.Unsent, "which rejects this one's token: see --site-tokens");
                 }
 
                 if (answer.StatusCode >= HttpStatusCode.InternalServerError)
@@ -136,7 +136,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
                 client.Avoid(url);
                 if (content.Begun)
                 {
-                    return new HomeReply(HomeOutcome.Unanswered, "and no answer came");
+                    return new HomeReply(HomeOutcome.Unanswered, "and no response came");
                 }
 
                 why = LinkFault.Of(failed).Message;

@@ -26,7 +26,7 @@ internal static class SiteFeed
             ?? Require(id is null || SiteIds.Read(id) is not null, "id", "16 hexadecimal digits")
             ?? Require(lineage is null || SiteIds.Read(lineage) is not null, "lineage", "16 hexadecimal digits")
             ?? Require(copy is null || TableNames.IsValid(copy), "copy", $"the name of a shared table: {TableNames.Form}")
-            ?? Require(after.Length < 2048 && Base64.IsValid(after), "after", "the place at which the page before ended, in base64");
+            ?? Require(after.Length < 2048 && Base64.IsValid(after), "after", "the position at which the page before ended, in base64");
         var feed = new SiteChanges(call, name, SiteIds.Read(id) ?? 0, SiteIds.Read(lineage), AcceptedBy(call));
         return problem is not null ? call.RefuseAsync(problem)
             : copy is null ? feed.FollowAsync(from!.Value)

@@ -16,7 +16,7 @@ internal static class SiteSpec
         ObjectOf(Required("own", Exactly(true), "This cluster is called so.")).Closed(),
         ObjectOf(Required("join", Text, "This table of this cluster may join that of the other sites.")).Closed()));
 
-    public static EndpointSpec List() => new("listSites", "The clusters that share tables with this one, and how far each has been heard.")
+    public static EndpointSpec List() => new("listSites", "The clusters that share tables with this one, and the progress of each link.")
     {
         HeadId = "headListSites",
         Parameters = [RequestHeaders.Wait, RequestHeaders.Forward, RequestHeaders.Session],
@@ -47,7 +47,7 @@ internal static class SiteSpec
     public static EndpointSpec Compare() =>
         new("compareSite", "Has this cluster and another one compare their shared rows, and repair them.")
         {
-            Description = "The answer comes at once. The comparison has ended when both sites show its round.",
+            Description = "The response comes at once. The comparison has ended when both sites show its round.",
             Parameters = [_name, RequestHeaders.Wait, RequestHeaders.Forward, RequestHeaders.Session],
             Responses = [new(200, "The sites, with the round that begins.", Body.Json(AnswerJson.Default.SitesBody))],
             Problems = [Absent],
@@ -56,16 +56,16 @@ internal static class SiteSpec
     public static EndpointSpec Follow() => new(
         "followSite", "Sends the changes of shared tables that the cluster of this name does not have yet.")
     {
-        Description = "Clusters ask each other so.",
+        Description = "Clusters call this on each other.",
         Parameters =
         [
             _name,
             InQuery("from", Long.AtLeast(1), "The first revision; the node waits for it as long as Raft-Wait says."),
             InQuery("copy", Text, "A shared table to read page by page instead."),
             InQuery("at", Long.AtLeast(1), "With copy: the revision at which the table is read."),
-            InQuery("after", Text, "With copy: the place at which the page before ended, in base64."),
+            InQuery("after", Text, "With copy: the position at which the page before ended, in base64."),
             InQuery("digest", Bool, "With copy: a hash of the page's rows is sent in their place."),
-            InQuery("id", Text, "The id of the site that asks: 16 hexadecimal digits."),
+            InQuery("id", Text, "The id of the calling site: 16 hexadecimal digits."),
             InQuery("lineage", Text, "Its first id, which a restore keeps."),
             RequestHeaders.Wait, RequestHeaders.Session,
         ],

@@ -37,11 +37,11 @@ internal static class TableSpec
         Optional(
             "maxRows",
             Amount.OrNull(),
-            "The most rows it may hold; a write that would make more is 507 quota-exceeded. Null or absent for any number."),
+            "The maximum number of rows it may hold; a write that would make more is 507 quota-exceeded. Null or absent for any number."),
         Optional(
             "maxBytes",
             Amount.OrNull(),
-            "The most bytes that the keys and values of its rows may take, as they are kept. Null or absent for any."),
+            "The maximum number of bytes that the keys and values of its rows may take, as they are kept. Null or absent for any."),
         Optional("leaderless", ObjectOf(
             Optional("n", OneOf(Int.AtLeast(1), Words("all")),
                 "A number places a new table: each row is on so many members. Otherwise every voter has all rows. "
@@ -53,14 +53,14 @@ internal static class TableSpec
             Optional("w", OneOf(Int.AtLeast(-1), Words("majority", "quorum", "all")),
                 "How many disks must have a write; a majority when absent. The list of tables has -1 for all."),
             Optional("r", OneOf(Int.AtLeast(-1), Words("majority", "quorum", "all")),
-                "How many copies must answer a read; a majority when absent. The list of tables has -1 for all."),
+                "How many replicas must respond to a read; a majority when absent. The list of tables has -1 for all."),
             Optional("ttl", Text.OrNull(),
                 "How long a row lives whose writer states no ttl: 100ms to 365d. For ever when absent."),
-            Optional("sloppy", Bool, "Whether fewer are enough when the others are out of reach."))
+            Optional("sloppy", Bool, "Whether fewer are enough when the others are unreachable."))
             .Closed()
             .Described(
-                "The table has no leader: any node reads and writes its rows through their copies, also while "
-                + "nobody leads. It has no transactions, conditions, history or quotas. It can't be added to a table or taken away.")),
+                "The table has no leader: any node reads and writes its rows through their replicas, also while "
+                + "there is no leader. It has no transactions, conditions, history or quotas. It can't be added to or removed from a table.")),
         Optional(
             "conflicts",
             Words(ConflictRules.Names),
@@ -70,8 +70,8 @@ internal static class TableSpec
         Optional(
             "home",
             MapOf(Text).Examples(new Map { ["eu/"] = "eu", [""] = "us" }),
-            "With conflicts home: which site writes the rows, by how their keys begin. "
-            + "The longest beginning counts; the empty one is for all other keys."),
+            "With conflicts home: which site writes the rows, by key prefix. "
+            + "The longest prefix wins; the empty one is for all other keys."),
         Optional(
             "sites",
             ArrayOf(Text).Between(0, SitesDefinition.Most),
@@ -117,7 +117,7 @@ internal static class TableSpec
             new(
                 200,
                 "The definition, in the form that can be put again. Of a built-in table also what "
-                + "it holds; such an answer has no entity tag, and revision is what If-Match takes.",
+                + "it holds; such a response has no entity tag, and revision is what If-Match takes.",
                 Body.Json(_table),
                 ETag, WriteCount),
             CommonSpec.NotModified,
@@ -125,13 +125,13 @@ internal static class TableSpec
         Problems = [TableAbsent],
     };
 
-    public static EndpointSpec Put() => new("putTable", "Makes a table, or defines it anew.")
+    public static EndpointSpec Put() => new("putTable", "Makes a table, or redefines it.")
     {
         Description =
             "Rows that are there stay as they are and are shown as the new definition says: a new column must "
             + "be nullable or have a constant default, which they show; a column that is gone no longer shows; "
             + "a type can only become any, and a column can't stop to be nullable. Of kv only maxRows and "
-            + "maxBytes can be defined: anything else is a 400 that names it, and {} takes its quota away.",
+            + "maxBytes can be defined: anything else is a 400 that names it, and {} removes its quota.",
         Parameters =
         [
             CommonSpec.TableName, .. RequestHeaders.Conditions, .. RequestHeaders.OfWrites,
@@ -146,7 +146,7 @@ internal static class TableSpec
             new(201, "The table is new.", Body.Json(_defined), ETag, WriteCount, Replayed),
             new(
                 200,
-                "The table was defined anew; for kv always, as it was there.",
+                "The table was redefined; for kv always, as it was there.",
                 Body.Json(_defined),
                 ETag, WriteCount, Replayed),
             CommonSpec.Accepted,

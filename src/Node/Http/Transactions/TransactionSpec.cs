@@ -27,7 +27,7 @@ internal static class TransactionSpec
         Optional("value64", Base64Text),
         Optional("column", Text))
         .Described(
-            "Looks at one thing of one row: revision, version, created (0 without a row), exists, value or "
+            "Checks one property of one row: revision, version, created (0 without a row), exists, value or "
             + "value64 (of kv: with text its bytes, with a JSON number the number that it is, 0 without a "
             + "row; a whole row of a table with columns, eq alone), or a column, compared with value."));
 
@@ -99,7 +99,7 @@ internal static class TransactionSpec
         + "conditions are true, those of else otherwise, in order, each seeing what those before it did.")
     {
         Description =
-            $"At most {ByteSize.Show(RequestBody.Longest)}. A refusal names the place: then[3].key. To write, a token needs the role write.",
+            $"At most {ByteSize.Show(RequestBody.Longest)}. A rejection names the location: then[3].key. To write, a token needs the role write.",
         Parameters = [.. RequestHeaders.OfWrites, RequestHeaders.Site, RequestHeaders.Fallback],
         Body = Body.Json(Request),
         Responses = [new(200, "The result.", Body.Json(_transacted), Replayed), CommonSpec.Accepted],

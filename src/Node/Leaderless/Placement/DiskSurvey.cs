@@ -108,11 +108,11 @@ internal sealed class DiskSurvey(CopyParts parts, CopyServer server)
             {
                 if (member.HasFailed || (!member.Asking.IsCompleted && Age(member.AskedAt) >= ResponseTimeout))
                 {
-                    found.Add(new Obstacle(node, $"{node} does not answer: start it, or remove it"));
+                    found.Add(new Obstacle(node, $"{node} does not respond: start it, or remove it"));
                 }
                 else if (member.Reply is { IsLow: true })
                 {
-                    found.Add(new Obstacle(node, $"the disk of {node} is low, so it takes no rows: give it more room"));
+                    found.Add(new Obstacle(node, $"the disk of {node} is low, so it accepts no rows: give it more space"));
                 }
             }
         }

@@ -35,7 +35,7 @@ internal sealed class LeavingGate(CopyParts parts, CopyServer server, DiskSurvey
                 $"no other member has a weight, so none can take the partitions of {node}", IsFinal: true);
         }
 
-        var why = $"{node} does not answer";
+        var why = $"{node} does not respond";
         try
         {
             // A member that has just died must not be marked as leaving: only an operator could give it up then.
@@ -45,7 +45,7 @@ internal sealed class LeavingGate(CopyParts parts, CopyServer server, DiskSurvey
                 return new RemovalWait(why, IsFinal: false);
             }
 
-            why = $"{node} is about to hand its partitions over, so ask again";
+            why = $"{node} is about to hand its partitions over, so retry";
             await parts.Layouts.Rows.ChangeAsync(now => MarkLeaving(now, node), cancellation).ConfigureAwait(false);
             hurry();
             var begun = parts.Time.GetTimestamp();
@@ -82,9 +82,9 @@ internal sealed class LeavingGate(CopyParts parts, CopyServer server, DiskSurvey
             layout => new[] { layout.Holders, layout.Next }.Any(
             set => set.Any(disk => disk.Node == node) && 2 * Mover.Present(set, others).Count < set.Length));
         return lost is null or 0 ? null : new RemovalWait(
-            $"{node} does not answer, and without it {lost} partitions of {table.Name} would keep less than half of "
+            $"{node} does not respond, and without it {lost} partitions of {table.Name} would keep less than half of "
             + $"their "
-            + $"holders: start it, or give up what only the absent disks have by 'raftctl table compare {table.Name} "
+            + $"owners: start it, or abandon what only the absent disks have by 'raftctl table compare {table.Name} "
             + "--accept-loss'",
             IsFinal: true);
     }
@@ -94,7 +94,7 @@ internal sealed class LeavingGate(CopyParts parts, CopyServer server, DiskSurvey
         var settings = parts.Layouts.Settings;
         if (settings.Of(node).Weight != 0)
         {
-            return $"the weight of {node} is not 0 yet, so ask again";
+            return $"the weight of {node} is not 0 yet, so retry";
         }
 
         foreach (var table in parts.Tables.Placed)
@@ -105,7 +105,7 @@ internal sealed class LeavingGate(CopyParts parts, CopyServer server, DiskSurvey
                 return $"{node} has weight 0 now, and still holds {held} partitions of {table.Name}: "
                     + (settings.IsPaused || settings.Holds(layout!, parts.Options.Epoch)
                         ? "moves are paused, so run 'raftctl placement resume'"
-                        : $"they move while all their holders answer, so ask again; see 'raftctl table placement "
+                        : $"they move while all their owners respond, so retry; see 'raftctl table placement "
                             + $"{table.Name}'");
             }
 
@@ -114,7 +114,7 @@ internal sealed class LeavingGate(CopyParts parts, CopyServer server, DiskSurvey
             var answers = await server.AskAsync(node, requests, stop, PeerChannel.CopyReads).ConfigureAwait(false);
             if (answers is null || answers.Skip(1).Any(answer => Strays.GenerationOf(answer) == long.MaxValue))
             {
-                return $"{node} has yet to bring its rows of {table.Name} to all of their holders, so ask again; "
+                return $"{node} has yet to bring its rows of {table.Name} to all of their owners, so retry; "
                     + $"see 'raftctl table copies {table.Name}'";
             }
         }

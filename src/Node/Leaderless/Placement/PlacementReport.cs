@@ -60,7 +60,7 @@ internal sealed record PlacementReport(
         var (isHeld, warnings) = (settings.Holds(layout, epoch), new List<string>());
         if (layout.IsLoading)
         {
-            warnings.Add("the restore left its rows out, so it refuses requests: run 'raftctl backup load FILE'");
+            warnings.Add("the restore left its rows out, so it rejects requests: run 'raftctl backup load FILE'");
         }
 
         if (isHeld)
@@ -72,23 +72,23 @@ internal sealed record PlacementReport(
         if (all.Count(one => Mover.Present(one.Holders, members).Count < one.Half) is > 0 and var lost)
         {
             warnings.Add(
-                $"{lost} partitions have lost most of their holders: bring those disks back, or go on with what "
+                $"{lost} partitions have lost most of their owners: bring those disks back, or continue with what "
                 + $"is left by 'raftctl table compare {table.Name} --accept-loss'");
         }
 
         if (planner.Copies < n)
         {
-            warnings.Add($"n is {n}, and only {planner.Copies} members have a weight, so a row has that many copies");
+            warnings.Add($"n is {n}, and only {planner.Copies} members have a weight, so a row has that many replicas");
         }
 
         if (waiting > 0 && members.Find(member => member is { Disk.Id: 0, Weight: > 0 }).Disk.Node is { } unmet)
         {
-            warnings.Add($"{unmet} has not answered the leader yet, so its share waits");
+            warnings.Add($"{unmet} has not responded to the leader yet, so its share waits");
         }
 
         warnings.AddRange(nodes.Where(node => settings.Of(node).IsFull).Select(
             node => $"the disk of {node} is too small for its share, so it gets no more partitions: lower its weight, "
-                + "or give it more room and run 'raftctl placement resume'"));
+                + "or give it more space and run 'raftctl placement resume'"));
         warnings.AddRange(WarnOfZones(planner, plan, members));
         return new PlacementReport(table, layout, [.. shares], waiting, settings.IsPaused || isHeld, warnings)
         {
@@ -103,7 +103,7 @@ internal sealed record PlacementReport(
         if (planner.MostInZone > 1 && 2 * planner.MostInZone >= planner.Copies)
         {
             var among = zones == 1 ? "one zone" : $"{zones} zones";
-            yield return $"one zone has {planner.MostInZone} of a row's {planner.Copies} copies, since the members "
+            yield return $"one zone has {planner.MostInZone} of a row's {planner.Copies} replicas, since the members "
                 + $"are in {among}: majorities fail when that zone does";
         }
 
@@ -116,7 +116,7 @@ internal sealed record PlacementReport(
             if (held > (1.2 * fair) + 2)
             {
                 yield return $"the zones can't be balanced: {member.Disk.Node} holds {held} partitions where "
-                    + $"its weight asks for {Math.Round(fair)}, since its zone {member.Zone} has too little weight";
+                    + $"its weight calls for {Math.Round(fair)}, since its zone {member.Zone} has too little weight";
             }
         }
     }

@@ -25,7 +25,7 @@ public sealed class LeaderReachTests
             await cluster["n1"].FailOverAsync(Token);
             return (why = cluster["n2"].Status.LeaderUnreachable) is not null;
         });
-        Assert.StartsWith("it hears the leader, but can't connect to it: n1 at", why, StringComparison.Ordinal);
+        Assert.StartsWith("it receives the leader's messages, but can't connect to it: n1 at", why, StringComparison.Ordinal);
         Assert.Null(cluster["n3"].Status.LeaderUnreachable);
     }
 

@@ -138,8 +138,8 @@ public sealed class MembershipRulesTests
     {
         var refused = Assert.IsType<MembershipDecision.Refuse>(_rules.Decide(View("n1! n2 n3? n4- n5*"), Change("remove n2")));
         Assert.Equal(
-            "of the 4 voters afterwards 3 would be needed, and only 1 is well; not so n3 (heard of 5000 ms ago, 0 entries behind), "
-            + "n4 (heard of 10 ms ago, 101 entries behind), n5 (never heard of)",
+            "of the 4 voters afterwards 3 would be needed, and only 1 is well; not so n3 (last contact 5000 ms ago, 0 entries behind), "
+            + "n4 (last contact 10 ms ago, 101 entries behind), n5 (no contact yet)",
             refused.Detail);
     }
 

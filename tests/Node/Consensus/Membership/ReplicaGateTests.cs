@@ -33,7 +33,7 @@ public sealed class ReplicaGateTests
         var refused = await AskAsync(_removal, lastContact: null, ledFor: TimeSpan.FromSeconds(1));
 
         Assert.Equal(MembershipRefusal.ChangeInProgress, refused!.Reason);
-        Assert.StartsWith("n2 does not answer", refused.Detail, StringComparison.Ordinal);
+        Assert.StartsWith("n2 does not respond", refused.Detail, StringComparison.Ordinal);
         Assert.Null(await AskAsync(_removal, lastContact: null, ledFor: _hour));
     }
 

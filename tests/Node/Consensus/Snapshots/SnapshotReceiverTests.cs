@@ -134,9 +134,9 @@ public sealed class SnapshotReceiverTests
     {
         await BeginAsync(_manifest);
         _term = Term + 1;
-        Assert.Equal((Term + 1, "term 5 is over"), Told(await AskAsync(FrameKind.SnapshotChunk, Chunk(_manifest.Id, 0, 0, _contents[0]))));
-        Assert.Equal((Term + 1, "term 5 is over"), Told(await AskAsync(FrameKind.SnapshotInstall, Install())));
-        Assert.Equal((Term + 1, "term 5 is over"), Told(await AskAsync(FrameKind.SnapshotBegin, Begin(_manifest))));
+        Assert.Equal((Term + 1, "term 5 has ended"), Told(await AskAsync(FrameKind.SnapshotChunk, Chunk(_manifest.Id, 0, 0, _contents[0]))));
+        Assert.Equal((Term + 1, "term 5 has ended"), Told(await AskAsync(FrameKind.SnapshotInstall, Install())));
+        Assert.Equal((Term + 1, "term 5 has ended"), Told(await AskAsync(FrameKind.SnapshotBegin, Begin(_manifest))));
         Assert.Equal(0, _folders.Incoming!.Received);
 
         static (long, string) Told(SnapshotReply reply)

@@ -23,9 +23,9 @@ internal sealed class EtcdException(int exitCode, string code, string message, s
         return failed.StatusCode switch
         {
             StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Internal => new(
-                ExitCodes.Unavailable, "unavailable", $"{who} does not answer: {said}", "Run again, it goes on where it was.", failed),
-            StatusCode.Unauthenticated or StatusCode.PermissionDenied => new(ExitCodes.Refused, "forbidden", $"{who} refuses: {said}", cause: failed),
-            _ => new(ExitCodes.Refused, "refused", $"{who} refuses: {said}", cause: failed),
+                ExitCodes.Unavailable, "unavailable", $"{who} does not respond: {said}", "Run the command again to resume.", failed),
+            StatusCode.Unauthenticated or StatusCode.PermissionDenied => new(ExitCodes.Refused, "forbidden", $"{who} rejects the request: {said}", cause: failed),
+            _ => new(ExitCodes.Refused, "refused", $"{who} rejects the request: {said}", cause: failed),
         };
     }
 

@@ -89,7 +89,7 @@ internal sealed class EtcdImport
                 catch (MissedException missed)
                 {
                     _progress.End();
-                    await _context.Terminal.Error.WriteLineAsync($"All rows are compared anew: {missed.Message}.");
+                    await _context.Terminal.Error.WriteLineAsync($"All rows are compared again: {missed.Message}.");
                 }
             }
         }
@@ -177,7 +177,7 @@ internal sealed class EtcdImport
                     ExitCodes.Interrupted,
                     "not-equal",
                     string.Create(CultureInfo.InvariantCulture, $"etcd is {revision - _copy.Reached} revisions ahead, so both are not equal"),
-                    "Programs that still write to etcd must stop first. Run again, it goes on where it was.");
+                    "Programs that still write to etcd must stop first. Run the command again to resume.");
             }
 
             _progress.Show(_ => $"{(_copy.Reached >= revision ? "equal" : "behind"),-7} revision {revision:N0} of etcd, {_leases.Count:N0} leases");
@@ -200,7 +200,7 @@ internal sealed class EtcdImport
 
         if (_target.UnknownAt > begun && !_target.HasUnknown)
         {
-            throw new MissedException("nobody knew for a while whether a write was done");
+            throw new MissedException("the outcome of a write was unknown for a while");
         }
     }
 
@@ -220,7 +220,7 @@ internal sealed class EtcdImport
         var why = string.Create(CultureInfo.InvariantCulture, $"there are {here} rows here, and {there} in etcd");
         throw ++_differences < MostDifferences
             ? new MissedException(why)
-            : new EtcdException(ExitCodes.Refused, "others-write", $"{why}: does somebody write here already?");
+            : new EtcdException(ExitCodes.Refused, "others-write", $"{why}: is another client already writing here?");
     }
 
     private void Refuse(ByteString key, string why)
@@ -231,7 +231,7 @@ internal sealed class EtcdImport
                 ExitCodes.Refused,
                 "refused",
                 $"the row '{RowText.Escaped(key.ToStringUtf8())}' can't be written: {why}",
-                "--skip-refused names such rows, and goes on without them.");
+                "--skip-refused names such rows, and continues without them.");
         }
 
         if (_refused.Add(key))
@@ -278,7 +278,7 @@ internal sealed class EtcdImport
             CultureInfo.InvariantCulture, $"Equal at revision {_copy.Reached} of etcd, with {_leases.Count} leases{others}{refused}."));
         await _context.Terminal.Out.FlushAsync();
         await _context.Terminal.Error.WriteLineAsync(isLast
-            ? "If nobody writes to etcd any more, give its clients the new address now."
+            ? "If no client writes to etcd any more, give its clients the new address now."
             : "Later changes are copied, too. To switch: stop the programs that write to etcd, press Ctrl-C here, and wait until this says 'Equal' again.");
     }
 

@@ -19,13 +19,13 @@ internal sealed class EtcdOptions
 
     internal Option<OtherRows?> Others { get; } = new("--others")
     {
-        Description = "With --from-etcd: whether to keep or delete rows here that etcd does not have. Default: ends when there is one.",
+        Description = "With --from-etcd: whether to keep or delete rows here that etcd does not have. Default: exit if there is one.",
         HelpName = "keep|delete",
     };
 
     internal Option<bool> UntilEqual { get; } = new("--until-equal")
     {
-        Description = "With --from-etcd: ends as soon as both are equal. Default: goes on with what changes.",
+        Description = "With --from-etcd: exits as soon as both are equal. Default: keep following changes.",
     };
 
     /// <summary>What is wrong with the command line; null when nothing is.</summary>

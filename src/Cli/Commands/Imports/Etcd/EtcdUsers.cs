@@ -75,7 +75,7 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
         if (await AddAsync((auth, options) => auth.UserAddAsync(made, options), stop))
         {
             TellOnce(
-                $"The user '{shown}' is here without a password, which etcd does not tell: 'etcdctl user passwd "
+                $"The user '{shown}' is here without a password, which etcd does not reveal: 'etcdctl user passwd "
                 + $"{shown}' sets it.");
         }
 

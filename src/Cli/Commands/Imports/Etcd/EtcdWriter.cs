@@ -86,7 +86,7 @@ internal sealed class EtcdWriter(
             catch (RpcException old) when (old.StatusCode == StatusCode.Unimplemented && KeepsVersions)
             {
                 KeepsVersions = false;
-                warn("Some nodes run an earlier version: the copy is slower, and the version of each key begins anew.");
+                warn("Some nodes run an earlier version: the copy is slower, and the version of each key is reset.");
             }
             catch (RpcException gone) when (gone.StatusCode == StatusCode.NotFound && tries++ < Tries)
             {

@@ -164,5 +164,5 @@ function lost(failure, signal) {
   if (signal?.aborted) {
     return failure;
   }
-  return new NoAnswer(failure.name === 'TimeoutError' ? 'no answer came in time' : `no answer: ${failure.message}`);
+  return new NoAnswer(failure.name === 'TimeoutError' ? 'no response came in time' : `no response: ${failure.message}`);
 }

@@ -126,7 +126,7 @@ function head(now) {
     where,
     survey === null
       ? failure
-        ? `no answer: ${failure}`
+        ? `no response: ${failure}`
         : 'asking the node'
       : isOld
         ? `${survey.node} is silent; as of ${timeOfDay(at)}, ${age(Date.now() - at.getTime())} ago`

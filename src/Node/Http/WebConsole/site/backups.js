@@ -28,7 +28,7 @@ export function mount(root) {
       h(
         'p',
         {},
-        'One file with every row and its history, made by this page’s node while writes go on. ' +
+        'One file with every row and its history, made by this page’s node while writes continue. ' +
           'It has everything that was acknowledged before it began.',
       ),
       h(
@@ -96,7 +96,7 @@ export function mount(root) {
       (row, { view }) => {
         const made = view?.backup;
         const told = !view
-          ? ['does not answer']
+          ? ['does not respond']
           : !made
             ? ['makes none']
             : [
@@ -156,10 +156,10 @@ export function mount(root) {
       said.replaceChildren(
         notice(
           'bad',
-          h('p', {}, h('strong', {}, problem?.title ?? 'No answer'), `: ${failure.message}`),
+          h('p', {}, h('strong', {}, problem?.title ?? 'No response'), `: ${failure.message}`),
           failure instanceof Refusal &&
             problem.oldestRevision !== undefined &&
-            h('p', {}, `The oldest revision that an increment can go on is ${number(problem.oldestRevision)}.`),
+            h('p', {}, `The oldest revision that an increment can build on is ${number(problem.oldestRevision)}.`),
         ),
       );
     } finally {

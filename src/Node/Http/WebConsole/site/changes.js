@@ -114,7 +114,7 @@ export function mount(root, { query }) {
   }
 
   function tell(what) {
-    setText(status, `${what}${cursor === null ? '' : `; goes on at revision ${number(Number(cursor))}`}.`);
+    setText(status, `${what}${cursor === null ? '' : `; continues at revision ${number(Number(cursor))}`}.`);
   }
 
   async function followOn(signal) {

@@ -80,13 +80,13 @@ export function copiesPanel(table, isPlaced, signal) {
       'p',
       { class: 'muted' },
       isPlaced
-        ? 'Each member has the rows of its partitions. Strays are rows that it has yet to hand to their holders.'
-        : 'This table has no leader. Nodes keep copies of it, and equal copies have the same hash.',
+        ? 'Each member has the rows of its partitions. Hinted rows are rows that it has yet to hand to their owners.'
+        : 'This table has no leader. Nodes keep replicas of it, and equal replicas have the same hash.',
     ),
     h(
       'div',
       { class: 'buttons' },
-      h('button', { type: 'button', onclick: () => look(false) }, 'Show the copies'),
+      h('button', { type: 'button', onclick: () => look(false) }, 'Show the replicas'),
       h('button', { type: 'button', onclick: () => look(true) }, 'Compare and repair'),
     ),
     shown,
@@ -116,7 +116,7 @@ function tableOf(copies, isPlaced) {
   ];
   return h(
     'div',
-    { class: 'scroll', tabindex: 0, role: 'region', 'aria-label': 'Copies by node' },
+    { class: 'scroll', tabindex: 0, role: 'region', 'aria-label': 'Replicas by node' },
     h(
       'table',
       { class: 'cards' },
@@ -141,7 +141,7 @@ function tableOf(copies, isPlaced) {
             h(
               'td',
               { 'data-name': 'State' },
-              !copy.answers ? 'does not answer' : copy.complete ? 'complete' : 'is being filled',
+              !copy.answers ? 'does not respond' : copy.complete ? 'complete' : 'is being filled',
             ),
             isPlaced ? [] : h('td', { 'data-name': 'Hash' }, copy.hash && h('code', {}, copy.hash)),
             counts.map(([name, member]) =>

@@ -24,7 +24,7 @@ export function siteFindings(add, { items, unlinked, backlogLimitMs }) {
     const { name } = site;
     const warn = (id, what, todo, run = 'raftctl site list') => add('warning', `site-${id}-${name}`, what, todo, run);
     if (site.waits && site.reason !== 'starting') {
-      warn('waits', `The link to ${name} waits: ${site.waits}`, 'Both sites go on by themselves.');
+      warn('waits', `The link to ${name} waits: ${site.waits}`, 'Both sites continue independently.');
     } else if (!site.waits && site.lagMs > SITE_LAG_MS) {
       warn('lag', `Writes of ${name} arrive ${age(site.lagMs)} late.`, 'See whether the link catches up.');
     }
@@ -62,7 +62,7 @@ export function subscriptionFindings(add, { items }) {
       const todo = 'Replay it with --from 0 for all rows, or with --from now.';
       found('critical', 'state', `has lost history and delivers nothing: ${reason}`, todo, 'replay');
     } else if (state === 'paused') {
-      found('warning', 'state', `is paused: ${reason}`, 'It holds history until it goes on.', 'resume');
+      found('warning', 'state', `is paused: ${reason}`, 'It retains history until it is resumed.', 'resume');
     } else if (failingSeconds > FAILING_S) {
       const what = `has had no success for ${age(failingSeconds * 1000)}: ${lastFailure}`;
       found('warning', 'state', what, 'Mend the receiver or the workers, and then retry at once.', 'resume');

@@ -116,7 +116,7 @@ export function editor(id, label, oninput) {
     },
     isSound() {
       if (self.isJson && area.value === '') {
-        setText(verdict, 'It is empty, and that is no JSON.');
+        setText(verdict, 'It is empty, and that is not JSON.');
         fault = { at: 0 };
       }
       if (fault !== null) {

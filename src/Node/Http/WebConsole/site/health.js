@@ -24,10 +24,10 @@ export function findings(state) {
   const found = [];
   const add = (level, id, what, todo, run = null) => found.push({ level, id, what, todo, run });
   if (state.failure && !state.survey) {
-    add('critical', 'away', 'This page’s node does not answer.', 'See whether its process runs; every other node has this console too.', 'raftctl status');
+    add('critical', 'away', 'This page’s node does not respond.', 'Check whether its process runs; every other node has this console too.', 'raftctl status');
   } else if (state.failure) {
-    add('critical', 'away', `${state.survey.node}, which this page asks, does not answer any more. What is shown is old.`,
-      'See whether its process runs; every other node has this console too.', 'raftctl status');
+    add('critical', 'away', `${state.survey.node}, which this page queries, does not respond any more. What is shown is old.`,
+      'Check whether its process runs; every other node has this console too.', 'raftctl status');
   }
   const { nodes, leader } = state;
   if (nodes.length > 0) {
@@ -49,17 +49,17 @@ export function findings(state) {
 function majority(add, nodes, leader, asked) {
   const { voters, up, needed, spare } = quorum(nodes);
   if (spare < 0) {
-    add('critical', 'quorum', `The quorum is lost: ${up} of ${voters} voters answer ${asked}, ${needed} are needed. Nothing can be written, and no read is confirmed as fresh.`,
+    add('critical', 'quorum', `The quorum is lost: ${up} of ${voters} voters respond to ${asked}, ${needed} are needed. Nothing can be written, and no read is confirmed as fresh.`,
       'Start the nodes that are away. Nothing is lost by waiting.', 'raftctl doctor');
   } else if (spare === 0 && voters > 1) {
-    add('warning', 'quorum', `The quorum is at risk: ${up} of ${voters} voters answer, ${needed} are needed. One more failure stops all writes.`,
+    add('warning', 'quorum', `The quorum is at risk: ${up} of ${voters} voters respond, ${needed} are needed. One more failure stops all writes.`,
       'Bring back the nodes that are away before any maintenance.', 'raftctl doctor');
   }
   if (!leader) {
     const manual = nodes.some(node => node.view?.failover === 'manual');
     add('critical', 'leader', 'No leader: writes and fresh reads wait.', spare < 0
       ? 'A majority must be up and reach each other before anybody can lead.'
-      : manual ? 'With --failover manual somebody has to say who is to lead.' : 'An election takes about a second. If this stays, the nodes do not reach each other at their peer addresses.',
+      : manual ? 'With --failover manual an operator must choose the leader.' : 'An election takes about a second. If this stays, the nodes do not reach each other at their peer addresses.',
     manual && spare >= 0 ? `raftctl failover --to ${nodes.find(node => node.view)?.id}` : 'raftctl status');
   }
 }
@@ -68,7 +68,7 @@ function majority(add, nodes, leader, asked) {
 function histories(add, nodes, reports) {
   const older = withOlderHistory(reports).map(node => node.id).join(', ');
   if (older) {
-    add('critical', 'history', `An older history is on ${older}: a majority began anew with empty folders.`,
+    add('critical', 'history', `An older history is on ${older}: a majority restarted with empty folders.`,
       'To keep the older data, stop all nodes and recover from those folders. To keep the newer data, empty them.',
       'raftctl doctor');
   } else {
@@ -90,8 +90,8 @@ function copies(add, nodes) {
 }
 
 function away(add, node) {
-  add('warning', `away-${node.id}`, `${node.id} does not answer: ${node.failure}`,
-    'See whether its process runs and what its log says. Started again on its data, it catches up.', 'raftctl doctor');
+  add('warning', `away-${node.id}`, `${node.id} does not respond: ${node.failure}`,
+    'Check whether its process runs and what its log says. Started again on its data, it catches up.', 'raftctl doctor');
 }
 
 function working(add, node, leader) {
@@ -101,24 +101,24 @@ function working(add, node, leader) {
       'Wait until it is done; it gives no vote until then. Then look at the disk.', `raftctl log verify --data ${view.disk?.folder ? quoted(view.disk.folder) : 'FOLDER'}`);
   }
   if (view.incompleteCopies > 0) {
-    add('warning', `filling-${id}`, `Incomplete copy: the others have yet to fill ${id}'s copy of ${view.incompleteCopies} of the tables without a leader.`,
+    add('warning', `filling-${id}`, `Incomplete replica: the others have yet to fill ${id}'s replica of ${view.incompleteCopies} of the tables without a leader.`,
       'Wait until it is done, and replace no other disk before that.', 'raftctl table copies <table>');
   }
   if (view.disk?.low) {
     add('critical', `disk-${id}`,
       `Full disk: ${id} has ${bytes(view.disk.free)} left for ${view.disk.folder}, less than its reserve and what rewriting needs.`,
-      node === leader ? 'Writes that grow are refused. Drop history, delete rows, or give the disk more room.' : 'Drop history, delete rows, or give the disk more room, before it leads.',
+      node === leader ? 'Writes that grow are rejected. Drop history, delete rows, or give the disk more space.' : 'Drop history, delete rows, or give the disk more space, before it leads.',
       'raftctl compact');
   } else if (view.disk && view.disk.free < 2 * (view.disk.reserve + view.disk.working)) {
-    add('warning', `disk-${id}`, `The disk of ${id} fills up: ${bytes(view.disk.free)} are left, and below ${bytes(view.disk.reserve + view.disk.working)} writes are refused.`,
-      'See what takes the room.', 'raftctl status --disk');
+    add('warning', `disk-${id}`, `The disk of ${id} fills up: ${bytes(view.disk.free)} are left, and below ${bytes(view.disk.reserve + view.disk.working)} writes are rejected.`,
+      'Check what uses the space.', 'raftctl status --disk');
   }
   if (link && !node.isLeader && link.lag > BEHIND) {
     add('warning', `lag-${id}`, `${id} is behind: it lacks ${entries(link.lag)}.`,
       link.snapshot ? 'It is being sent a snapshot; wait.' : 'If it does not become less, its disk or the network is too slow for what is written.', 'raftctl status');
   }
   if (link && !node.isLeader && link.lastContactMs > SILENT_MS) {
-    add('warning', `silent-${id}`, `${id} answers here, but has been silent to the leader, ${leader.id}.`,
+    add('warning', `silent-${id}`, `${id} responds here, but has been silent to the leader, ${leader.id}.`,
       `See its peer address, ${link.peer}, and what is in between.`, 'raftctl doctor');
   }
   if (view.leaderUnreachable) {
@@ -129,8 +129,8 @@ function working(add, node, leader) {
   const snapshot = view.members.find(member => member.id === id)?.snapshot;
   if (snapshot?.lacksRoom && snapshot.index > view.appliedIndex) {
     add('critical', `snapshot-${id}`,
-      `${id} can’t catch up: its disk has no room for a snapshot of ${bytes(snapshot.totalBytes)}.`,
-      'Give the disk more room. Or, while the other nodes are well, start the node with an empty folder.',
+      `${id} can’t catch up: its disk has no space for a snapshot of ${bytes(snapshot.totalBytes)}.`,
+      'Give the disk more space. Or, while the other nodes are healthy, start the node with an empty folder.',
       'raftctl status --disk');
   }
   if (leader && !node.isLeader && view.leader?.id !== leader.id) {
@@ -138,7 +138,7 @@ function working(add, node, leader) {
       'When that stays so, the leader can’t reach it: see its peer address.', 'raftctl doctor');
   }
   if (view.drained) {
-    add('warning', `drained-${id}`, `${id} is drained: it leaves leading to the others.`, 'Right during maintenance; end it when that is over.', `raftctl node undrain ${id}`);
+    add('warning', `drained-${id}`, `${id} is drained: it avoids leadership.`, 'Expected during maintenance; end it when that has ended.', `raftctl node undrain ${id}`);
   }
   if (view.backup?.error) {
     add('warning', `backup-${id}`, `${id} could not make its backup: ${view.backup.error}`, 'It tries again every minute; see the folder.', 'raftctl status');

@@ -55,7 +55,7 @@ export function historyPanel(table, key, pageSignal, bringBack) {
         }
         const revision = row ? BigInt(row.revision) : await lastDelete(upTo, signal);
         if (revision === null) {
-          return foot.replaceChildren(muted('The kept history has nothing older.'));
+          return foot.replaceChildren(muted('The retained history has nothing older.'));
         }
         upTo = revision - 1n;
         const before = await at(upTo).catch(failure => (failure.status === 410 ? undefined : Promise.reject(failure)));

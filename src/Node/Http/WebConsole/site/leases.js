@@ -61,7 +61,7 @@ export function mount(root, { parts: [only] }) {
     );
   } else {
     root.append(
-      head(title, 'A lease that nobody renews ends, and takes its rows and locks with it.'),
+      head(title, 'A lease that is not renewed expires: its rows are deleted and its locks released.'),
       ...page.said,
       list,
       pages.element,

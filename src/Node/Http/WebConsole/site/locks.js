@@ -84,7 +84,7 @@ export function mount(root) {
     if (
       await confirm(
         `Release ${name}?`,
-        [`${owner} loses the lock, and the next in the queue gets it. Writes with its fence are refused from then on.`],
+        [`${owner} loses the lock, and the next in the queue gets it. Writes with its fence are rejected from then on.`],
         'Release it',
         { danger: true, run: raftctl(`lock release --fence ${fence}`, name) },
       )

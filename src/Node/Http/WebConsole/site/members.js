@@ -33,7 +33,7 @@ export function mount(root) {
     ].map(([value, text]) => h('option', { value }, text)),
   );
   root.append(
-    head(title, 'The nodes of this cluster. Each action asks first.'),
+    head(title, 'The nodes of this cluster. Each action asks for confirmation.'),
     said,
     h(
       'section',
@@ -65,7 +65,7 @@ export function mount(root) {
       h(
         'p',
         { class: 'hint' },
-        'A new member begins as a learner: a copy without a vote. Its node is started with --join, ' +
+        'A new member begins as a learner: a replica without a vote. Its node is started with --join, ' +
           'before or after this.',
       ),
       h(
@@ -200,7 +200,7 @@ export function mount(root) {
     }
     busy = true;
     draw(state);
-    said.replaceChildren(notice('', 'Asked; waiting for the answer.'));
+    said.replaceChildren(notice('', 'Sent; waiting for the response.'));
     try {
       const answer = await act.does();
       said.replaceChildren(notice('good', act.saysDone?.(answer) ?? act.done));
@@ -218,7 +218,7 @@ function refusalOf(failure) {
   if (failure instanceof NoAnswer || failure.isUnknown) {
     return notice(
       'warn',
-      h('strong', {}, `${failure.problem?.title ?? 'Nobody knows whether it was done'}: `),
+      h('strong', {}, `${failure.problem?.title ?? 'The outcome is unknown'}: `),
       `${failure.message}. The list shows what is so.`,
     );
   }
@@ -280,7 +280,7 @@ function actsOf(node, leader, member) {
       title: `Let ${id} lead again?`,
       yes: 'End draining',
       run: `raftctl node undrain ${id}`,
-      says: [`${id} may stand for election again. Who leads now goes on leading.`],
+      says: [`${id} may stand for election again. The current leader stays.`],
       does: () => post('POST', '/v1/cluster/undrain', { node: id }),
       done: `${id} is no longer drained.`,
     });
@@ -295,8 +295,8 @@ function actsOf(node, leader, member) {
         node.isLeader
           ? `${id} leads: it hands over first, and writes wait for milliseconds.`
           : `${id} does not lead, and will not until draining is ended.`,
-        'It goes on keeping its copy and counts for the quorum. Its readiness check fails, ' +
-          'so that load balancers send nobody there.',
+        'It keeps its replica and counts for the quorum. Its readiness check fails, ' +
+          'so that load balancers send it no requests.',
       ],
       does: () => post('POST', '/v1/cluster/drain', { node: id }),
       done: `${id} is drained.`,
@@ -315,7 +315,7 @@ function handOver(leader, node) {
     says: [
       `${leader.id} stops taking writes, waits until ${node?.id ?? 'the follower that lacks least'} has ` +
         `everything, and lets it be elected.`,
-      'Writes wait for some milliseconds meanwhile; none is lost. If it does not work out, the old leader goes on.',
+      'Writes wait for some milliseconds meanwhile; none is lost. If it fails, the old leader stays.',
     ],
     does: () => post('POST', '/v1/cluster/leader?wait=10s', node ? { to: node.id } : {}),
     saysDone: answer => `${answer.leader?.id ?? 'Another node'} leads now, in term ${number(answer.term)}.`,
@@ -336,7 +336,7 @@ function roleActs(node, member) {
           `${id} becomes a voter; from then on it counts for the quorum.`,
           member?.promote === 'never'
             ? 'It was meant to be a read replica for good.'
-            : 'It is refused while it lacks too much.',
+            : 'It is rejected while it lacks too much.',
         ],
         does: () => post('PATCH', `/v1/members/${encodeURIComponent(id)}`, { role: 'voter' }),
         done: `${id} has a vote.`,
@@ -350,7 +350,7 @@ function roleActs(node, member) {
       title: `Take the vote of ${id}?`,
       yes: 'Demote it',
       run: `raftctl member demote ${id}`,
-      says: [`${id} keeps its copy and no longer counts: ${afterwards(node)}`],
+      says: [`${id} keeps its replica and no longer counts: ${afterwards(node)}`],
       danger: true,
       does: () => post('PATCH', `/v1/members/${encodeURIComponent(id)}`, { role: 'learner' }),
       done: `${id} is a learner.`,
@@ -381,7 +381,7 @@ function removal(node) {
 /** What is left of the quorum when a voter is not one any more. */
 function afterwards(node) {
   const rest = quorum(state.nodes.map(each => (each.id === node.id ? { ...each, role: 'learner' } : each)));
-  const none = rest.spare === 0 ? 'no more can fail.' : 'nothing could be written; it will be refused.';
+  const none = rest.spare === 0 ? 'no more can fail.' : 'nothing could be written; it will be rejected.';
   const spare = rest.spare > 0 ? `${rest.spare} more can fail.` : none;
   return `then ${rest.up} of ${rest.voters} voters work and ${rest.needed} are needed, so ${spare}`;
 }

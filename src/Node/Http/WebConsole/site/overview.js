@@ -133,7 +133,7 @@ function sentenceOf({ nodes, leader, self, failure }) {
     return failure ? `Nothing is known: ${failure}.` : 'Asking the node.';
   }
   const { voters, up, spare } = quorum(nodes);
-  const who = leader ? `${leader.id} leads in term ${number(leader.view.term)}.` : 'Nobody leads.';
+  const who = leader ? `${leader.id} leads in term ${number(leader.view.term)}.` : 'There is no leader.';
   const rest =
     spare > 0
       ? ` ${spare} more can fail.`

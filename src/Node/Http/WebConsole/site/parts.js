@@ -188,8 +188,8 @@ export const staleNotice = (answer, why) => {
   return notice(
     'warn',
     h('strong', {}, 'Maybe old. '),
-    `This is ${node}’s own copy at revision ${number(revision)}; ` +
-      `nobody confirmed that it is the newest${since}: ${why}.`,
+    `This is ${node}’s local replica at revision ${number(revision)}; ` +
+      `no leader confirmed that it is the newest${since}: ${why}.`,
   );
 };
 
@@ -197,7 +197,7 @@ export const staleNotice = (answer, why) => {
 export const failureNotice = failure =>
   notice(
     'bad',
-    h('strong', {}, failure instanceof Refusal ? failure.problem.title : 'No answer'),
+    h('strong', {}, failure instanceof Refusal ? failure.problem.title : 'No response'),
     `: ${visible(failure.message)}`,
   );
 
@@ -206,7 +206,7 @@ export const refusalNotice = failure =>
   failure instanceof NoAnswer || failure.isUnknown
     ? notice(
         'warn',
-        h('strong', {}, 'Nobody knows whether it was done. '),
+        h('strong', {}, 'The outcome is unknown. '),
         `${failure.message}. Look before you try again.`,
       )
     : notice(

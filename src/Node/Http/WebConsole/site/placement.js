@@ -37,8 +37,8 @@ export function placementPanel(table, signal) {
 function summaryOf({ n, partitions, settled, moving, waiting, paused }) {
   const moves = settled ? 'Nothing is left to move.' : `${number(moving)} move, and ${number(waiting)} wait.`;
   return (
-    `Each of ${number(partitions)} partitions has ${n === 1 ? 'one copy' : `${n} copies`}. ${moves}` +
-    `${paused ? ' Moves are paused.' : ''} A whole line is held, an upper half leaves, and a lower half arrives.`
+    `Each of ${number(partitions)} partitions has ${n === 1 ? 'one replica' : `${n} replicas`}. ${moves}` +
+    `${paused ? ' Moves are paused.' : ''} A full line is a stored partition, an upper half is leaving, and a lower half is arriving.`
   );
 }
 

@@ -144,7 +144,7 @@ function replicas(add, { id, report: { copies } }) {
   for (const { table, unavailable, warnings, unsettled, paused } of copies?.placed ?? []) {
     const look = raftctl('table placement', table);
     if (unavailable > 0) {
-      const what = `${number(unavailable)} partitions of ${table} have no majority of their holders.`;
+      const what = `${number(unavailable)} partitions of ${table} have no majority of their owners.`;
       add('critical', `unavailable-${table}`, what, 'Start the members that are away.', look);
     }
     warnings.forEach((warning, at) =>

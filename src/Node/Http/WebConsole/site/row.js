@@ -229,7 +229,7 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
       !code.isSound() &&
       (isJson ||
         !(await confirm(
-          'Save it although it is no JSON?',
+          'Save it although it is not JSON?',
           ['Programs that read this value as JSON will fail.'],
           'Save it anyway',
         )))
@@ -274,9 +274,9 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
       await confirm(
         `Delete ${key}?`,
         isCopied
-          ? [`The row goes from all copies of ${table}. This table keeps no history.`]
+          ? [`The row is deleted from all replicas of ${table}. This table keeps no history.`]
           : [
-              `The row goes from ${table} on all nodes, if it is still what is shown here (revision ${base.revision}).`,
+              `The row is deleted from ${table} on all nodes, if it is still what is shown here (revision ${base.revision}).`,
               'You can bring it back from its history until that is compacted.',
             ],
         'Delete the row',

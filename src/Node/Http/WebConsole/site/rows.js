@@ -319,7 +319,7 @@ async function deleteTogether(table, rows) {
   const conditions = rows.map(row => JSON.stringify(address(row)).replace(/}$/, `,"revision":${row.revision}}`));
   const body = `{"if":[${conditions}],"then":${JSON.stringify(rows.map(row => ({ op: 'delete', ...address(row) })))}}`;
   if (!(await exact('POST', '/v1/txn', { body, headers: { 'Idempotency-Key': newKey() } })).succeeded) {
-    throw refusal('Changed meanwhile', 'somebody changed one of these rows. The list now shows them as they are');
+    throw refusal('Changed meanwhile', 'another client changed one of these rows. The list now shows them as they are');
   }
 }
 
@@ -328,7 +328,7 @@ async function deleteEach(table, rows) {
     try {
       const now = await fetchRow(rowPath(table, key));
       if (now !== null && now.revision !== String(revision)) {
-        throw refusal('Changed meanwhile', `somebody changed ${key}`);
+        throw refusal('Changed meanwhile', `another client changed ${key}`);
       }
       if (now !== null) {
         // The browser may send this twice, and the second one finds no row.

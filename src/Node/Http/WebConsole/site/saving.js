@@ -32,7 +32,7 @@ async function mayDropLease(table, signal) {
     return true;
   }
   const risk =
-    'A site below state version 6 does not tell which rows are on its clients’ leases. Saving such a row here ' +
+    'A site below state version 6 does not report which rows are on its clients’ leases. Saving such a row here ' +
     'takes it off the lease, and the row stays for good. To keep the lease, save the row in the console of that site.';
   if (agreed.has(table) || (await confirm(`Save a shared row of ${table}?`, [risk], 'Save it'))) {
     agreed.add(table);
@@ -152,20 +152,20 @@ export function rowWriter(view) {
       h(
         'p',
         {},
-        h('strong', {}, 'Nobody knows whether it was done. '),
+        h('strong', {}, 'The outcome is unknown. '),
         `${failure.message}. It may be done now, later or never.`,
       ),
       h(
         'p',
         {},
         isCopied
-          ? 'Asked again, it does nothing if somebody has written the row since.'
-          : 'Asked again under the same name, it is done once, however often you ask.',
+          ? 'A retry does nothing if another client has written the row since.'
+          : 'Retries use the same idempotency key, so it is applied only once.',
       ),
       h(
         'div',
         { class: 'buttons' },
-        button('Ask again', repeat),
+        button('Retry', repeat),
         !isNew && button('Look at the row', view.reload),
         made && h('a', { class: 'button', href: linkOf(table, made) }, 'Look at the row'),
       ),

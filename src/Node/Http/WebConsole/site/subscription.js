@@ -187,7 +187,7 @@ export function mount(root, { parts: [stated] }) {
         'POST',
         '/replay',
         `{"from":${start === 'now' ? '"now"' : BigInt(start)}}`,
-        `${name} goes on from ${where}.`,
+        `${name} continues from ${where}.`,
       );
     }
   }

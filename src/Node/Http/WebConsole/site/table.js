@@ -13,7 +13,7 @@ import { button, crumbs, form, head, input, lifetime, select } from './parts.js'
 const KINDS = [
   ['leader', 'One leader', 'One order of writes, with transactions and history. Writes need a majority of the nodes.'],
   ['shared', 'Shared among sites', 'Several clusters write the rows, also while they are cut off from each other.'],
-  ['leaderless', 'No leader', 'Any node takes writes, also during elections. No transactions, history or feed.'],
+  ['leaderless', 'No leader', 'Any node accepts writes, also during elections. No transactions, history or feed.'],
 ];
 const RULES = [
   ['newest', 'newest: the later write stays'],
@@ -346,7 +346,7 @@ function limitOf(text, isSize) {
   if (digits === undefined || isAmbiguous || (isSize ? !Object.hasOwn(UNITS, unit) : unit !== '')) {
     throw refusal(
       'A quota is not understood',
-      `${text} is no whole number${isSize ? ', with or without a unit such as KiB, MiB or GiB' : ''}`,
+      `${text} is not an integer${isSize ? ', with or without a unit such as KiB, MiB or GiB' : ''}`,
     );
   }
   return String((BigInt(digits + fraction) * UNITS[unit]) / 10n ** BigInt(fraction.length));

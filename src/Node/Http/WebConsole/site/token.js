@@ -39,7 +39,7 @@ function ask(tried) {
     const back = document.activeElement;
     const input = h('input', { type: 'password', autocomplete: 'off', spellcheck: 'false', required: true });
     const dialog = h('dialog', { 'aria-labelledby': 'token-title', oncancel: event => { event.preventDefault(); close(null); } },
-      h('h2', { id: 'token-title' }, tried ? 'The node does not take this token' : 'The node asks for a token'),
+      h('h2', { id: 'token-title' }, tried ? 'The node does not accept this token' : 'The node requires a token'),
       h('form', { onsubmit: event => { event.preventDefault(); close(input.value.trim()); } },
         field('Token', input, 'raftctl token create makes one; to see how the cluster is, the role monitor will do'),
         h('div', { class: 'buttons' },

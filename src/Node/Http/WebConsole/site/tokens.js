@@ -47,7 +47,7 @@ export function mount(root) {
     token => token.name,
   );
   root.append(
-    head(title, 'Who may do what. Nodes ask for tokens once they have a file of administrators’ tokens.'),
+    head(title, 'Who may do what. Nodes require tokens once they have a file of administrators’ tokens.'),
     ...page.said,
     list,
     h(
@@ -111,7 +111,7 @@ export function mount(root) {
     if (
       await confirm(
         `Revoke the token ${called}?`,
-        ['Nodes refuse it from then on.', shown()?.startsWith(`${called}.`) && 'This page uses it too.'],
+        ['Nodes reject it from then on.', shown()?.startsWith(`${called}.`) && 'This page uses it too.'],
         'Revoke it',
         { danger: true, run: raftctl('token revoke', called) },
       )

@@ -138,7 +138,7 @@ function showLink(child, { node, from, to }, isBusy, narrow) {
       (isSilent
         ? link?.lastContactMs > SILENT_MS
           ? `silent for ${age(link.lastContactMs)}`
-          : 'no answer'
+          : 'no response'
         : link
           ? `lag ${entries(link.lag)}`
           : ''),
@@ -188,11 +188,11 @@ function showNode(link, node, { card, at }) {
   setText(name, short(node.id, fits - 3));
   setText(role, short(`${WORDS[node.state]}${node.isSelf ? ', here' : ''}`, fits));
   const { view } = node;
-  setText(first, short(view ? `term ${number(view.term)}` : 'does not answer', fits));
+  setText(first, short(view ? `term ${number(view.term)}` : 'does not respond', fits));
   setText(second, short(view ? `applied ${number(view.appliedIndex)}` : '', fits));
   const said = view
     ? `${node.id}: ${WORDS[node.state]}, term ${number(view.term)}, ` +
-      `applied entry ${number(view.appliedIndex)}, answered in ${duration(node.tookMs)}`
+      `applied entry ${number(view.appliedIndex)}, responded in ${duration(node.tookMs)}`
     : `${node.id}: unreachable, ${node.failure}`;
   setText(title, node.isSelf ? said : `${said}. Opens its own console.`);
 }
