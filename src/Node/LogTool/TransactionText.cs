@@ -78,6 +78,11 @@ internal static class TransactionText
     private static void Append(StringBuilder text, Condition condition)
     {
         text.Append(BytesText.Show(condition.Table)).Append(' ').Append(BytesText.Show(condition.Key.Span)).Append(' ');
+        if (condition.End is { } end)
+        {
+            text.Append("to ").Append(BytesText.Show(end.Span)).Append(' ');
+        }
+
         text.Append(Name(condition.Subject));
         text.Append(condition.Column is { } column ? " " + BytesText.Show(column) : "");
         text.Append(' ').Append(Name(condition.Comparison)).Append(' ');
@@ -100,6 +105,11 @@ internal static class TransactionText
         json.WriteStartObject();
         json.WriteString("table", condition.Table);
         BytesText.Write(json, "key", condition.Key.Span);
+        if (condition.End is { } end)
+        {
+            BytesText.Write(json, "end", end.Span);
+        }
+
         json.WriteString("subject", Name(condition.Subject));
         if (condition.Column is { } column)
         {
@@ -152,6 +162,7 @@ internal static class TransactionText
         ConditionSubject.Exists => "exists",
         ConditionSubject.Amount => "amount",
         ConditionSubject.Column or ConditionSubject.ColumnOr => "column",
+        ConditionSubject.Lease => "lease",
         _ => "revision-in",
     };
 

@@ -46,6 +46,20 @@ public sealed class LogToolTests : IDisposable
     }
 
     [Fact]
+    public void Dump_shows_a_condition_on_the_leases_of_a_range()
+    {
+        var condition = new Condition("kv", "a"u8.ToArray(), ConditionSubject.Lease, Comparison.Equal, default, 7, null)
+        {
+            End = "b"u8.ToArray(),
+        };
+        var text = new StringBuilder();
+
+        TransactionText.Append(text, new Transaction([], [condition], [], []));
+
+        Assert.StartsWith("if kv a to b lease eq 7 then", text.ToString(), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_dump_in_JSON_is_an_object_a_line()
     {
         await WriteAsync();
